@@ -50,7 +50,7 @@ const waiting = [
   'overlay/namespaces',
   'overlay/datagram/',
   'overlay/transport/',
-  'peer/live-membership',
+  'peer/membership/live-membership',
   'scripts/',
   'raft/autopilot/',
 ]

@@ -5,7 +5,7 @@ import { foundKeyring } from '../../lib/model/keyring.js'
 import { DatagramLane, sealBytes, UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { SwimRunner, tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../lib/peer/system-world.js'
+import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import { Credentials, parseKeyString } from '../../lib/security/index.js'
 import { monotonicMs } from './monotonic.js'
 

@@ -1,7 +1,7 @@
 /** One raft peer with a key-value machine: a process of its own, told by its parent whom to link to. */
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../lib/peer/system-world.js'
+import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import { RaftRunner, type RaftTransport } from '../../lib/raft/index.js'
 import { Credentials, parseKeyString } from '../../lib/security/index.js'
 import { Ballast } from './ballast.js'

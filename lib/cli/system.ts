@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'
 import { readStreamAtMost } from '../compose/read-at-most.js'
-import { systemClock, systemRandom } from '../peer/system-world.js'
+import { systemClock, systemRandom } from '../peer/machine/system-world.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
 import { packageFile } from './package-files.js'
@@ -62,9 +62,9 @@ export function systemCliWorld(): CliWorld {
       listeners.add(heard)
       return () => void listeners.delete(heard)
     },
-    connect: async (url, o) => (await import('../peer/client.js')).connect(url, o),
+    connect: async (url, o) => (await import('../peer/client/client.js')).connect(url, o),
     createPeer: async (options) => (await import('../peer/peer.js')).createPeer(options),
-    hasMemory: async () => (await import('../peer/control-place.js')).hasMemory(),
+    hasMemory: async () => (await import('../peer/directory/control-file-location.js')).hasMemory(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),
   }
 }

@@ -4,9 +4,9 @@
  * May import: everything below it. Must never know: the command line.
  * @module
  */
-export { writeBackup } from './backup-file.js'
-export { connect } from './client.js'
+export { writeBackup } from './client/backup-file.js'
+export { connect } from './client/client.js'
+export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/restore.js'
 export type { PeerOptions } from './options.js'
 export { createPeer, createPeerOver } from './peer.js'
-export { type RestoredCluster, type RestoreOptions, restoreBackup } from './restore.js'
 export type { Client, Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'

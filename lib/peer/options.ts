@@ -9,8 +9,8 @@ import { inlineDriver, processDriver, type RuntimeDriver } from '../drivers/inde
 import { checkLabels, checkNodeName } from '../model/check-node.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest } from '../model/validate.js'
-import { guarded } from './app-code.js'
-import { nowhere } from './listen.js'
+import { nowhere } from './address/listen.js'
+import { guarded } from './app-events.js'
 import { stderrLogger } from './logger.js'
 
 export interface PeerOptions {

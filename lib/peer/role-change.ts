@@ -9,9 +9,9 @@ import type { ManagerAddress } from '../api/session.js'
 import type { Logger } from '../base/logger.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import { type KeyPair, mustRenew } from '../security/index.js'
+import type { StoredIdentity } from './directory/state-dir.js'
+import type { OwnKeys } from './keys/own-keys.js'
 import type { ManagerPart } from './manager-part.js'
-import type { OwnKeys } from './own-keys.js'
-import type { StoredIdentity } from './state-dir.js'
 
 export interface RoleChangeWorld {
   readonly own: OwnKeys

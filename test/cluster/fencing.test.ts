@@ -5,7 +5,7 @@ import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/system-world.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, quick, type Teardown } from './support.js'
 
 t.setTimeout(180_000)

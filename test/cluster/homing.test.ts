@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
-import { settleMs, spreadMs } from '../../lib/peer/homing.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
+import { settleMs, spreadMs } from '../../lib/peer/session/rebalance.js'
 import { JumpingClock } from './jumping-clock.js'
 import { eventually, freshDir, quick, startPeer } from './support.js'
 

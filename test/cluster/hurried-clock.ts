@@ -1,5 +1,5 @@
 import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/peer/system-world.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
 
 /** A clock on which time passes several times as fast, timers included: hours of patience in minutes, and all patiences in proportion. */
 export class HurriedClock implements Clock {

@@ -1,5 +1,5 @@
 import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/peer/system-world.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
 
 /** This machine's clock, but it can be set ahead: as after a night, for who only looks at the time. Timers keep their pace. */
 export class JumpingClock implements Clock {

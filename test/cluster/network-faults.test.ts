@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { everybody, parseAddress } from '../../lib/overlay/transport/index.js'
-import { systemClock } from '../../lib/peer/system-world.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { areReady, attempts, deployWeb, found, leaderOf, membersOf, type Place } from './places.js'
 import { eventually, type Teardown } from './support.js'
 

@@ -6,7 +6,7 @@ import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/system-world.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, freshDir, quick, type Teardown } from './support.js'
 
 export interface PlaceWishes {

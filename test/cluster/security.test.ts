@@ -9,8 +9,8 @@ import t from 'tap'
 import { readRenewAnswer } from '../../lib/api/join.js'
 import { connect, createPeer } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { joinCluster } from '../../lib/peer/join.js'
-import { systemClock, systemRandom } from '../../lib/peer/system-world.js'
+import { joinCluster } from '../../lib/peer/client/join-requests.js'
+import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import {
   Credentials,
   digestOf,

@@ -2,8 +2,8 @@
 import t from 'tap'
 import { connect, createPeer, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
-import { askCredential, joinCluster } from '../../lib/peer/join.js'
-import { systemClock, systemRandom } from '../../lib/peer/system-world.js'
+import { askCredential, joinCluster } from '../../lib/peer/client/join-requests.js'
+import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import {
   Credentials,
   type CredentialsState,

@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { TaskDb, type TaskRow } from '../../lib/agent/task-db.js'
-import { openReplica, type Replica, type ReplicaOptions } from '../../lib/manager/replica.js'
+import { openReplica, type Replica, type ReplicaOptions } from '../../lib/manager/replica/replica.js'
 import { processClock as clock, processRandom as random } from '../../lib/raft/system.js'
 import { makeSealKey } from '../../lib/security/index.js'
 import { LevelStorage } from '../../lib/storage/index.js'

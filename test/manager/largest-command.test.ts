@@ -1,7 +1,7 @@
 /** The largest command there may be, through all that it passes: store, seal, log on disk, other peers, and a restart. */
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { SealedMachine } from '../../lib/manager/sealed-machine.js'
+import { SealedMachine } from '../../lib/manager/replica/sealed-machine.js'
 import type { Op, Outcome, StoreCommand } from '../../lib/model/command.js'
 import type { RaftRunner } from '../../lib/raft/runner/index.js'
 import { LogSealing, makeSealKey, RecordSealer, sealedExtraBytes } from '../../lib/security/index.js'

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
+import { missingLabels, unheeded } from '../../lib/peer/joining/restart-options.js'
 import { stderrLogger } from '../../lib/peer/logger.js'
-import { missingLabels, unheeded } from '../../lib/peer/restart-options.js'
 
 t.test('without a logger warnings and errors go to stderr, one line each, and never a flood', (t) => {
   const lines: string[] = []

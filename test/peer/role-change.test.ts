@@ -1,9 +1,9 @@
 import t from 'tap'
 import type { RenewAnswer } from '../../lib/api/join.js'
 import type { NodeRole } from '../../lib/model/node.js'
+import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'
 import { RoleChange, type RoleChangeWorld } from '../../lib/peer/role-change.js'
-import type { StoredIdentity } from '../../lib/peer/state-dir.js'
 import type { KeyPair } from '../../lib/security/index.js'
 
 interface Answer {

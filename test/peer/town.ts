@@ -6,7 +6,7 @@ import { foundKeyring, type Keyring } from '../../lib/model/keyring.js'
 import { DatagramLane, MemoryDatagrams } from '../../lib/overlay/datagram/index.js'
 import type { Triage } from '../../lib/overlay/swim/index.js'
 import { evidenceOf, LinkPool, parseAddress, Switchboard } from '../../lib/overlay/transport/index.js'
-import { PeerMembership } from '../../lib/peer/peer-membership.js'
+import { PeerMembership } from '../../lib/peer/membership/peer-membership.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 import { authority, cluster, makeHost, stranger } from '../overlay/transport/support.js'
 

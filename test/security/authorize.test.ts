@@ -1,7 +1,7 @@
 import t from 'tap'
 import { streamVerbs, verbs } from '../../lib/api/control.js'
 import { SkeinError } from '../../lib/base/errors.js'
-import { installHandlers } from '../../lib/peer/peer-handlers.js'
+import { installHandlers } from '../../lib/peer/rpc/peer-handlers.js'
 import { authorize, authorizeNode, type Identity, type LinkRole, permissions, refuseToAsk } from '../../lib/security/index.js'
 
 const roles: readonly LinkRole[] = ['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']

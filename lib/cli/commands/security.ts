@@ -85,7 +85,7 @@ interface LockFlags {
 
 async function lock(session: Session, { change = false }: LockFlags): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
-  const { lockPeerDir } = await import('../../peer/lock.js')
+  const { lockPeerDir } = await import('../../peer/offline/passphrase-lock.js')
   if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
   else await lockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: true }, `the keys in ${dir} are locked; start the peer with SKEIN_PASSPHRASE set`, dir)
@@ -94,7 +94,7 @@ async function lock(session: Session, { change = false }: LockFlags): Promise<Ex
 
 async function unlock(session: Session): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
-  const { unlockPeerDir } = await import('../../peer/lock.js')
+  const { unlockPeerDir } = await import('../../peer/offline/passphrase-lock.js')
   await unlockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: false }, `the keys in ${dir} lie open again`, dir)
   return exitCodes.done

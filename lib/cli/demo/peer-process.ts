@@ -2,8 +2,8 @@
 import { UdpSocket } from '../../overlay/datagram/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../overlay/transport/index.js'
+import { systemClock } from '../../peer/machine/system-world.js'
 import { createPeerOver } from '../../peer/peer.js'
-import { systemClock } from '../../peer/system-world.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliWorld } from '../system.js'
 

@@ -1,5 +1,5 @@
 /** Networks fail where processes do not: who was only cut off keeps its tasks, and nothing is started twice. */
-import { connect } from '../../peer/client.js'
+import { connect } from '../../peer/client/client.js'
 import type { Fleet, Machine } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
 import type { DemoCluster, Stage } from './story.js'

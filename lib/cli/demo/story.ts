@@ -1,7 +1,7 @@
 import type { Cluster } from '../../api/types.js'
 import { messageOf } from '../../base/errors.js'
 import { loadStack } from '../../compose/index.js'
-import { connect } from '../../peer/client.js'
+import { connect } from '../../peer/client/client.js'
 import { packageFile } from '../package-files.js'
 import { Fleet } from './fleet.js'
 import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/ids.js'
-import type { Local } from './local.js'
 import { addressOf } from './member.js'
+import type { Local } from './shared-state.js'
 
 /**
  * Which members can be dialled, as far as this one found out: only of such a one does a refusal say that its process is gone. A peer

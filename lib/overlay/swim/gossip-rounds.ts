@@ -1,7 +1,7 @@
 import { Allowance } from '../../base/allowance.js'
-import type { Local } from './local.js'
 import { isAlive, type MemberRecord } from './member.js'
 import type { Pace } from './rumours.js'
+import type { Local } from './shared-state.js'
 import type { Timer } from './timers.js'
 
 /** News waits so long, so that what arrives together leaves together. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/ids.js'
-import type { Local } from './local.js'
 import { isAlive, type MemberRecord } from './member.js'
+import type { Local } from './shared-state.js'
 
 /** Members that one can tell by itself. In a larger group word of newcomers goes round as other news does. */
 const tellableMax = 128

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/ids.js'
-import type { Local } from './local.js'
 import { addressOf, type MemberRecord } from './member.js'
+import type { Local } from './shared-state.js'
 
 /** The ring is told of when nobody came for this long: newcomers are heard of in rounds of a second, and machines that start many bring them in waves. */
 const settleMs = 2500

@@ -1,12 +1,12 @@
 import type { NodeId } from '../../base/ids.js'
 import { pick, shuffle } from '../../base/random.js'
 import { type Coordinate, moved, origin } from './coordinate.js'
-import type { Local } from './local.js'
 import { inShort, isAlive, isDegraded, isHere, type MemberRecord, type Seen } from './member.js'
 import type { Lane, PeerEvidence } from './messages.js'
 import type { Lanes } from './options.js'
 import { ProbeOrder } from './probe-order.js'
 import { RoundTrips } from './round-trips.js'
+import type { Local } from './shared-state.js'
 import type { Timer } from './timers.js'
 
 /** Pings in a row that only a link or a relay got through; then datagrams to this member are no longer trusted alone. */

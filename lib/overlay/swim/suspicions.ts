@@ -1,7 +1,6 @@
 import type { NodeId } from '../../base/ids.js'
 import { Credibility } from './credibility.js'
 import { Dialability } from './dialability.js'
-import type { Local } from './local.js'
 import {
   type Accusation,
   inShort,
@@ -13,6 +12,7 @@ import {
   type Seen,
 } from './member.js'
 import type { Dial } from './prober.js'
+import type { Local } from './shared-state.js'
 import { credibleOf, deadAtMs, witnessesNeeded } from './suspicion.js'
 import type { Timer } from './timers.js'
 

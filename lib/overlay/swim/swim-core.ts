@@ -2,9 +2,8 @@ import { assert, unreachable } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
+import { Sync } from './anti-entropy.js'
 import type { Coordinate } from './coordinate.js'
-import { Ledger } from './ledger.js'
-import { Local } from './local.js'
 import {
   addressOf,
   inShort,
@@ -20,8 +19,9 @@ import { Roster } from './member-table.js'
 import type { Effect, Lane, Packet, PeerEvidence } from './messages.js'
 import type { Lanes, ResolvedSwimOptions } from './options.js'
 import { Prober } from './prober.js'
+import { Ledger } from './record-updates.js'
+import { Local } from './shared-state.js'
 import { type MemberSnapshot, snapshotOf } from './snapshot.js'
-import { Sync } from './sync.js'
 import type { Timer } from './timers.js'
 
 /** A timer this late means that we stood still, and that what would have changed its mind lies unread in a socket. */

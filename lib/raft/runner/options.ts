@@ -3,8 +3,8 @@ import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
-import type { RaftTransport } from './outbox.js'
 import type { StateMachine } from './state-machine.js'
+import type { RaftTransport } from './wire/outbox.js'
 
 export interface RaftRunnerOptions {
   /** This peer: an integer from 1 to 2^48 - 1, never used before by anyone. A peer that lost its disk comes back under a new one. */

@@ -1,7 +1,7 @@
 import type { ConfState, ProgressStatus, RaftId, RawNode } from '../core/index.js'
-import type { Applier } from './applier.js'
-import type { SnapshotTransfer } from './outgoing-snapshots.js'
-import { type RaftRole, roleOf } from './role-news.js'
+import type { Applier } from './requests/applier.js'
+import { type RaftRole, roleOf } from './role-events.js'
+import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
 export interface QuorumStatus {
   readonly voters: number

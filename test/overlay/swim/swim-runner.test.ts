@@ -15,7 +15,7 @@ import {
   tcpTriage,
 } from '../../../lib/overlay/swim/index.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/system-world.js'
+import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { cluster, makeHost, networks, Pools } from '../transport/support.js'
 

@@ -9,7 +9,7 @@ import {
   Switchboard,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/system-world.js'
+import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 import { testTransport } from '../../../lib/testing/transport-suite.js'

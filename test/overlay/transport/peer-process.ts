@@ -1,6 +1,6 @@
 /** A process that takes links, tells its address, and lives until it is killed. */
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../../lib/peer/system-world.js'
+import { systemClock, systemRandom } from '../../../lib/peer/machine/system-world.js'
 import { Credentials, parseKeyString } from '../../../lib/security/index.js'
 
 const { SKEIN_TEST_NODE: node = '', SKEIN_TEST_KEY = '' } = process.env

@@ -12,7 +12,7 @@ import {
   type Transport,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/system-world.js'
+import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { authorize, type CertifiedRole, type Credentials } from '../../../lib/security/index.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 

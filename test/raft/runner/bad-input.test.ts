@@ -2,8 +2,8 @@
 import t, { type Test } from 'tap'
 import { encodeConfChange, MemoryStorage, type Message, makeMessage, RawNode } from '../../../lib/raft/core/index.js'
 import { Raft } from '../../../lib/raft/raft.js'
-import { Inbox } from '../../../lib/raft/runner/inbox.js'
 import { encodeFrame, frameHead, type RaftRunnerOptions, resolveRunnerOptions } from '../../../lib/raft/runner/index.js'
+import { Inbox } from '../../../lib/raft/runner/wire/inbox.js'
 import { processClock, processRandom } from '../../../lib/raft/system.js'
 import { bytes, Cluster, clusterId, ListMachine, voters } from './cluster.js'
 

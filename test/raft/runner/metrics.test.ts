@@ -2,10 +2,10 @@ import t, { type Test } from 'tap'
 import type { Clock } from '../../../lib/base/clock.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { type MessageFields, makeMessage } from '../../../lib/raft/core/index.js'
+import { Ticker } from '../../../lib/raft/runner/elections/ticker.js'
 import { RunnerCounts } from '../../../lib/raft/runner/metrics.js'
-import { RoundTrips } from '../../../lib/raft/runner/round-trips.js'
 import { Tally } from '../../../lib/raft/runner/summary.js'
-import { Ticker } from '../../../lib/raft/runner/ticker.js'
+import { RoundTrips } from '../../../lib/raft/runner/wire/round-trips.js'
 import { bytes, Cluster, voters } from './cluster.js'
 
 /** A busy machine must not cost the leader its office. */

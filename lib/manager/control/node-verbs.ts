@@ -1,0 +1,81 @@
+/** The verbs about nodes. */
+import type { CallHead, ControlVerbs } from '../../api/control.js'
+import type { Node } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Op } from '../../model/command.js'
+import type { Node as NodeRecord } from '../../model/node.js'
+import { resolveNode } from '../../store/index.js'
+import { checkPromotable } from '../members/quorum-guard.js'
+import { type RetireWorld, retire } from '../members/retire.js'
+import { byName } from './filter.js'
+import { type Lights, presentNode } from './present.js'
+
+export interface NodeVerbsWorld extends RetireWorld {
+  readonly lights: Lights
+  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
+  /** Does it, unless this request was carried out before. */
+  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
+  /** Throws when removing this manager would risk the quorum. */
+  checkRemovable(node: NodeRecord): void
+  /** Throws when demoting this manager would risk the quorum. */
+  checkDemotable(node: NodeRecord): void
+}
+
+/** In a longer list only managers say more than how busy they are: the list of as many nodes as there may be has to fit one message. */
+const wholeLoadsMax = 5_000
+
+type NodeVerb = Extract<keyof ControlVerbs, `nodes.${string}`>
+type NodeVerbs = { readonly [V in NodeVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
+
+export function nodeVerbs(world: NodeVerbsWorld): NodeVerbs {
+  const { clock, store, lights, submit, once } = world
+  const view = () => store.view()
+  const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), lights)
+  return {
+    'nodes.list': async () => {
+      const nodes = [...view().nodes()].sort(byName)
+      const items = nodes.map((each) => presentNode(view(), each, lights))
+      const isLong = nodes.length > wholeLoadsMax
+      return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
+    },
+    'nodes.get': async ({ ref }) => shown(ref),
+    'nodes.availability': async ({ ref, availability }, head) => {
+      const { id } = resolveNode(view(), ref)
+      await submit([{ op: 'node.update', id, availability }], head)
+      return shown(id)
+    },
+    'nodes.label': async ({ ref, labels }, head) => {
+      const { id } = resolveNode(view(), ref)
+      await submit([{ op: 'node.update', id, labels }], head)
+      return shown(id)
+    },
+    'nodes.role': async ({ ref, role }, head) => {
+      const record = resolveNode(view(), ref)
+      if ((record.becoming ?? record.role) === role) return shown(record.id)
+      if (role === 'worker') world.checkDemotable(record)
+      else checkPromotable(record)
+      await submit([{ op: 'node.desire', id: record.id, role }], head)
+      return shown(record.id)
+    },
+    'nodes.remove': async ({ ref, force }, head) =>
+      await once(head, async () => {
+        const record = resolveNode(view(), ref)
+        // First what no force helps against.
+        world.checkRemovable(record)
+        if (record.state !== 'down' && !force) {
+          const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
+        }
+        const endMs = clock.now() + head.deadlineMs
+        // Somewhat less than the caller waits: it is to hear what became of it.
+        await retire(world, record, { ...head, deadlineMs: Math.ceil(head.deadlineMs * 0.9) })
+        await submit([{ op: 'node.remove', id: record.id }], { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+      }),
+  }
+}
+
+function withBusynessOnly(node: Node): Node {
+  if (node.role === 'manager' || node.load === undefined) return node
+  const { cpu, memoryFreeBytes, lagMs } = node.load
+  return { ...node, load: { cpu, memoryFreeBytes, lagMs } }
+}

@@ -1,0 +1,105 @@
+/** The verbs about services. */
+import { setImmediate } from 'node:timers/promises'
+import type { CallHead, ControlVerbs } from '../../api/control.js'
+import type { Endpoint, List, Service } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Op } from '../../model/command.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
+import { newTry } from '../../orchestrator/index.js'
+import { resolveService, transact } from '../../store/index.js'
+import type { Store } from '../../store/store.js'
+import { byName, fits } from './filter.js'
+import { idFrom } from './object-id.js'
+import { presentService } from './present.js'
+
+export interface ServiceVerbsWorld {
+  readonly store: Store
+  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
+  /** Does it, unless this request was carried out before. */
+  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
+  /** Where a service's tasks answer, by what their nodes say. */
+  endpoints(service: string): readonly Endpoint[]
+}
+
+type ServiceVerb = Extract<keyof ControlVerbs, `services.${string}`>
+type ServiceVerbs = { readonly [V in ServiceVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
+
+export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWorld): ServiceVerbs {
+  const view = () => store.view()
+  const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
+  const shown = (ref: string): Service => presentService(view(), resolveService(view(), ref))
+  return {
+    'services.create': async ({ spec: given }, head) => {
+      const id = idFrom(head.requestId)
+      await pauseIfLarge(given)
+      const spec = newServiceSpec(given)
+      await pauseIfLarge(spec)
+      await submit([{ op: 'service.create', id, spec }], head)
+      return shown(id)
+    },
+    'services.get': async ({ ref }) => shown(ref),
+    'services.list': async ({ filter }) => {
+      const found = [...view().services()].filter(({ spec }) => fits(spec, filter))
+      return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))
+    },
+    'services.replace': async ({ ref, spec: given, version }, head) => {
+      await pauseIfLarge(given)
+      const record = resolveService(view(), ref)
+      checkName(record, given)
+      const spec = newServiceSpec(given, record.spec)
+      await pauseIfLarge(spec)
+      const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
+      await submit([update, ...newTry(view(), record.id)], head)
+      return shown(record.id)
+    },
+    'services.restart': async ({ ref }, head) => {
+      const { id } = resolveService(view(), ref)
+      await submit([{ op: 'service.restart', id, tasks: 'all' }], head)
+      return shown(id)
+    },
+    'services.scale': async ({ ref, replicas }, head) => {
+      const { id } = resolveService(view(), ref)
+      await changeSpec(store, id, (spec) => ({ ...spec, mode: { replicas } }), head)
+      return shown(id)
+    },
+    'services.remove': async ({ ref }, head) =>
+      await once(head, () => submit([{ op: 'service.remove', id: resolveService(view(), ref).id }], head)),
+    'services.endpoints': async ({ ref }) => list(endpoints(resolveService(view(), ref).id)),
+  }
+}
+
+/** Variables from which on the steps of a request have a turn each. Calls with fewer are proposed in the order in which they came. */
+const variablesPerTurn = 10_000
+
+/** Lets others have their turn. Of a spec that is not checked yet, too. */
+async function pauseIfLarge({ task }: { readonly task?: Partial<ServiceSpec['task']> | null }): Promise<void> {
+  if (Object.keys(task?.env ?? {}).length <= variablesPerTurn) return
+  // The first one after a message still belongs to the turn in which that was read.
+  await setImmediate()
+  await setImmediate()
+}
+
+/** Read, change, write against the version read; again if another write of the spec came between. */
+async function changeSpec(
+  store: Store,
+  id: string,
+  change: (spec: ServiceSpec) => ServiceSpec,
+  { requestId, deadlineMs, signal }: CallHead,
+): Promise<void> {
+  await transact(
+    store,
+    ({ view, add }) => {
+      const { spec, version } = resolveService(view, id)
+      add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
+      for (const op of newTry(view, id)) add(op)
+    },
+    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', retriesMax: 10 },
+  )
+}
+
+function checkName(record: ServiceRecord, spec: ServiceSpec): void {
+  if (spec.name === record.spec.name) return
+  const words = `name: a service keeps its name (${record.spec.name}); create another and remove this one`
+  throw new SkeinError('ERR_SKEIN_INVALID_SPEC', words, { path: 'name', got: spec.name })
+}

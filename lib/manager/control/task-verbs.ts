@@ -1,0 +1,199 @@
+/** The verbs about tasks: all of them read. */
+import type { ControlVerbs } from '../../api/control.js'
+import type { Task, Why } from '../../api/types.js'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError } from '../../base/errors.js'
+import { type Task as TaskRecord, taskId } from '../../model/task.js'
+import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
+import type { View } from '../../store/view.js'
+import { bySlotNewestFirst, type Lights, presentTask, serviceNameOf } from './present.js'
+
+export interface TaskVerbsWorld extends Lights {
+  readonly clock: Pick<Clock, 'wallMs'>
+  placement(task: TaskRecord): Why['placement']
+  /** Why a task that could run is not told to yet; known on the leader. */
+  waitsFor(task: TaskRecord): string | undefined
+}
+
+type TaskVerb = Extract<keyof ControlVerbs, `tasks.${string}`>
+type TaskVerbs = { readonly [V in TaskVerb]: (params: ControlVerbs[V][0]) => Promise<ControlVerbs[V][1]> }
+
+/** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
+export const pageTasks = 1_000
+
+export function taskVerbs(view: () => View, world: TaskVerbsWorld): TaskVerbs {
+  const shown = (task: TaskRecord): Task => presentTask(view(), task, world)
+  return {
+    'tasks.list': async ({ after, ...filter }) => {
+      const { version } = view()
+      if (after === undefined) {
+        const tasks = tasksFor(view(), filter).map(shown).sort(bySlotNewestFirst)
+        return { items: tasks, version, stale: false }
+      }
+      const { tasks, next } = pageOfTasks(view(), filter, after)
+      return { items: tasks.map(shown), version, stale: false, atMs: world.clock.wallMs(), ...(next !== undefined && { next }) }
+    },
+    'tasks.get': async ({ ref }) => shown(resolveTask(view(), ref)),
+    'tasks.why': async ({ ref }) => why(view(), resolveTask(view(), ref), world),
+  }
+}
+
+type Filter = Omit<ControlVerbs['tasks.list'][0], 'after'>
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+function tasksFor(view: View, { service, node }: Filter): TaskRecord[] {
+  if (service !== undefined) {
+    const { id } = resolveService(view, service)
+    const at = node === undefined ? undefined : resolveNode(view, node).id
+    return [...view.tasksOfService(id)].filter((task) => at === undefined || task.node === at)
+  }
+  if (node !== undefined) return [...view.tasksOfNode(resolveNode(view, node).id)]
+  return [...view.tasks()]
+}
+
+/** The tasks of one service, by slot and generation. */
+interface Group {
+  readonly service: string
+  readonly name: string
+  /** From this slot on. */
+  readonly tasksFrom: (slot: number) => Iterable<TaskRecord>
+}
+
+/**
+ * The tasks after a place in the list that is ordered by service name, slot, newest attempt first. The place is made of names and numbers:
+ * it stays good when the tasks around it go. Pure.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
+ */
+export function pageOfTasks(
+  view: View,
+  filter: Filter,
+  after: string,
+  tasksMax = pageTasks,
+): { readonly tasks: readonly TaskRecord[]; readonly next: string | undefined } {
+  const from = readPlace(after)
+  const tasks: TaskRecord[] = []
+  let last: Group | undefined
+  for (const group of groupsFor(view, filter)) {
+    if (from !== undefined && byName(group, from) < 0) continue
+    const isBegun = from !== undefined && byName(group, from) === 0
+    for (const task of newestFirst(group.tasksFrom(isBegun ? from.slot : 1))) {
+      if (isBegun && (task.slot - from.slot || from.generation - task.generation) <= 0) continue
+      if (tasks.length === tasksMax) return { tasks, next: placeOf(last as Group, tasks.at(-1) as TaskRecord) }
+      tasks.push(task)
+      last = group
+    }
+  }
+  return { tasks, next: undefined }
+}
+
+/** By name. A removed service has a group for as long as tasks of it are kept. */
+function groupsFor(view: View, filter: Filter): readonly Group[] {
+  const { service, node } = filter
+  if (service !== undefined) {
+    const id = serviceFor(view, service)
+    const at = node === undefined ? undefined : resolveNode(view, node).id
+    return [{ service: id, name: '', tasksFrom: (slot) => onNode(view.tasksOfService(id, slot), at) }]
+  }
+  return (node === undefined ? groupsOfAll(view) : groupsOfNode(view, resolveNode(view, node).id)).sort(byName)
+}
+
+/** A page costs what is on it, however many tasks there are. */
+function groupsOfAll(view: View): Group[] {
+  return [...view.servicesOfTasks()].flatMap((service) => {
+    const first = firstTask(view, service)
+    const tasksFrom = (slot: number): Iterable<TaskRecord> => view.tasksOfService(service, slot)
+    return first === undefined ? [] : [{ service, name: serviceNameOf(view, first), tasksFrom }]
+  })
+}
+
+function groupsOfNode(view: View, node: string): Group[] {
+  const groups = new Map<string, TaskRecord[]>()
+  for (const task of view.tasksOfNode(node)) {
+    const tasks = groups.get(task.service)
+    if (tasks === undefined) groups.set(task.service, [task])
+    else tasks.push(task)
+  }
+  return [...groups].map(([service, tasks]) => ({
+    service,
+    name: serviceNameOf(view, tasks[0] as TaskRecord),
+    tasksFrom: (slot) => tasks.filter((task) => task.slot >= slot),
+  }))
+}
+
+function* onNode(tasks: Iterable<TaskRecord>, node: string | undefined): Generator<TaskRecord> {
+  for (const task of tasks) if (node === undefined || task.node === node) yield task
+}
+
+function firstTask(view: View, service: string): TaskRecord | undefined {
+  for (const task of view.tasksOfService(service)) return task
+  return undefined
+}
+
+/** A service's id; of a removed one too, by id or name, while tasks of it are kept. */
+function serviceFor(view: View, ref: string): string {
+  try {
+    return resolveService(view, ref).id
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    const isIt = ({ service, name }: Group): boolean => service === ref || name === ref
+    const removed = groupsOfAll(view).find(isIt)
+    if (removed !== undefined) return removed.service
+    throw error
+  }
+}
+
+/** Generations of a slot come oldest first. */
+function* newestFirst(tasks: Iterable<TaskRecord>): Generator<TaskRecord> {
+  let slot: TaskRecord[] = []
+  for (const task of tasks) {
+    if (slot[0] !== undefined && slot[0].slot !== task.slot) {
+      yield* slot.reverse()
+      slot = []
+    }
+    slot.push(task)
+  }
+  yield* slot.reverse()
+}
+
+interface Place {
+  readonly name: string
+  readonly service: string
+  readonly slot: number
+  readonly generation: number
+}
+
+function placeOf({ name }: Group, task: TaskRecord): string {
+  return `${name} ${taskId(task)}`
+}
+
+/** undefined: before everything. */
+function readPlace(text: string): Place | undefined {
+  const parts = /^(.*) (\S+)\.(\d+)\.(\d+)$/.exec(text)
+  if (parts === null) return undefined
+  const [, name = '', service = '', slot, generation] = parts
+  return { name, service, slot: Number(slot), generation: Number(generation) }
+}
+
+function byName(a: Pick<Place, 'name' | 'service'>, b: Pick<Place, 'name' | 'service'>): number {
+  return compare(a.name, b.name) || compare(a.service, b.service)
+}
+
+function compare(a: string, b: string): number {
+  if (a === b) return 0
+  return a < b ? -1 : 1
+}
+
+function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
+  const task = presentTask(view, record, world)
+  const history = [...view.tasksOfSlot(record.service, record.slot)]
+    .filter((other) => other.generation < record.generation)
+    .map((other) => presentTask(view, other, world))
+    .sort(bySlotNewestFirst)
+  const placement = record.observed === 'pending' ? world.placement(record) : undefined
+  const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
+  const wish = task.desired === 'running' ? '' : ` (wished: ${task.desired})`
+  // Looked for here alone: it goes through all tasks of the service.
+  const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
+  const text = `${task.name} is ${task.observed}${where}${wish}: ${reason}`
+  return { task, text, ...(placement && { placement }), history }
+}

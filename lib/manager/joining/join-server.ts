@@ -1,0 +1,392 @@
+import type {
+  CredentialAnswer,
+  CredentialRequest,
+  JoinAnswer,
+  JoinApi,
+  JoinRequest,
+  KeyRequest,
+  RenewAnswer,
+  TrustNews,
+} from '../../api/join.js'
+import type { ManagerAddress } from '../../api/session.js'
+import type { CertificateAuthority } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import { below, type Random } from '../../base/random.js'
+import type { Access, NodeCertificate } from '../../model/access.js'
+import { type Cluster, isRefused, refusedNodes } from '../../model/cluster.js'
+import type { Op } from '../../model/command.js'
+import { type Keyring, rotationDueInMs } from '../../model/keyring.js'
+import type { Node, NodeRole } from '../../model/node.js'
+import { withRestored } from '../../model/restored-node.js'
+import {
+  type AuthorityWorld,
+  addRoot,
+  type CertifiedRole,
+  checkPossession,
+  checkPublicKey,
+  checkSecret,
+  digestOf,
+  fingerprint,
+  type Identity,
+  issueFrom,
+  issuingRoot,
+  lifetimes,
+  openKeyring,
+  readCertificate,
+  retireRoots,
+  rotateToken,
+  rotationStep,
+  type Subject,
+  type TokenRole,
+  trustOf,
+  withNextKeyring,
+} from '../../security/index.js'
+import { broughtLabelsBytesMax, labelsBytes } from '../../store/labels.js'
+import type { Store } from '../../store/store.js'
+
+/** Largest raft id: still an exact number in every encoding. */
+const raftIdBound = 2 ** 48 - 1
+
+export interface JoinWorld {
+  readonly store: Store
+  readonly random: Random
+  /** Unseals what is secret in the record. */
+  readonly dataKey: Uint8Array
+  wallMs(): number
+  managers(): readonly ManagerAddress[]
+  /** Resolves when the tables hold all that any leader had committed. */
+  confirm(): Promise<void>
+  /** Raft ids that are or were in the configuration; never given again. */
+  raftIdTaken(id: number): boolean
+  /** Before a newcomer gets its record: a lost manager makes room for it. @throws {SkeinError} ERR_SKEIN_PRECONDITION: not yet */
+  replaceLost?(request: JoinRequest): Promise<void>
+}
+
+/** Who comes in, and with what certificate. Issuing to clients is any manager's; whatever changes the record is the leader's. */
+export class JoinServer implements JoinApi {
+  readonly #world: JoinWorld
+  /** As of one state of the tables: asked for every member that listens. */
+  #called: { readonly at: number; readonly nodes: readonly string[] } | undefined
+  /** The keys of datagrams as last unsealed. */
+  #opened: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
+
+  constructor(world: JoinWorld) {
+    this.#world = world
+  }
+
+  async join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer> {
+    const { id, role } = request
+    await this.#refuseSecret(role, request.secret)
+    checkProof('join', id, request, binding)
+    this.#refuseRemoved(id)
+    if (role === 'manager' && request.address === '') {
+      const words = 'listen: the others dial a manager; give it an address to listen on, or join as a worker'
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: 'none' })
+    }
+    const known = this.#world.store.view().node(id)
+    if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
+    else await this.#world.replaceLost?.(request)
+    const { publicKey, address } = request
+    // In one command with its key: nobody who hears of the record in between can say to be the one it is of.
+    const create = known === undefined ? [this.#recordOf(request)] : renamed(known, request)
+    let certificate: Uint8Array
+    try {
+      certificate = await this.#certify(known ?? request, { publicKey, keyBefore: undefined }, address, create)
+    } catch (error) {
+      // It had asked before, and that was still on its way into the record when it asked again.
+      if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
+      throw error
+    }
+    const record = this.#node(id)
+    return {
+      certificate,
+      ...this.#trustNow(),
+      name: record.name,
+      role: record.role,
+      raftId: record.raftId,
+      dataKey: this.#dataKeyFor(record.role),
+      managers: this.#world.managers(),
+    }
+  }
+
+  async renew(
+    { node, role: was, key: keyBefore }: Pick<Identity, 'node' | 'role' | 'key'>,
+    request: KeyRequest,
+    binding: Uint8Array,
+  ): Promise<RenewAnswer> {
+    checkProof('renew', node, request, binding)
+    this.#refuseRemoved(node)
+    const known = this.#node(node)
+    refuseOldKey(known, keyBefore)
+    // Others dial a manager: one that was promoted and started anew without an address stays a worker until it has one.
+    const raftId = known.becoming === 'manager' && known.address !== '' ? this.#newRaftId() : undefined
+    // In one command with its certificate: a raft id is given only to who is told of it, or asks again and finds it on record.
+    const record: Node = raftId === undefined ? known : { ...known, role: 'manager', raftId }
+    const become = raftId === undefined ? [] : [{ op: 'node.become', id: node, role: 'manager', raftId } as const]
+    const certificate = await this.#certify(record, { publicKey: request.publicKey, keyBefore }, record.address, become)
+    const { role } = record
+    return { certificate, ...this.#trustNow(), role, raftId: record.raftId, dataKey: this.#dataKeyFor(role), was }
+  }
+
+  /**
+   * This node has linked with this key: if it is its latest, the one it asked for that with is good for nothing any more. A worker's old
+   * key would else become a manager by a renewal, once that worker was promoted. Never rejects.
+   */
+  async seen({ node, key }: Pick<Identity, 'node' | 'key'>): Promise<void> {
+    const { certificate } = this.#world.store.view().node(node) ?? {}
+    if (certificate?.before === undefined || certificate.key !== key) return
+    await this.#world.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // its next link tells again
+  }
+
+  /**
+   * Of a secret that nobody knows this manager may not have heard yet: it is looked at again with all that was committed.
+   * @returns the record whose token it is
+   */
+  async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
+    const look = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
+      checkSecret(cluster.access, this.#authority(), role, secret)
+    if (look(this.#cluster())?.detail.part === 'secret') await this.#world.confirm()
+    const cluster = this.#cluster()
+    const wrong = look(cluster)
+    if (wrong !== undefined) throw wrong
+    return cluster
+  }
+
+  /** A client's certificate: a newcomer's by its token, a peer's client by the peer's own role. A token that is known needs no quorum. */
+  async credential(caller: Pick<Identity, 'role'>, request: CredentialRequest, binding: Uint8Array): Promise<CredentialAnswer> {
+    const { token } = request
+    if (token === undefined && caller.role === 'newcomer')
+      throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
+    // By the record that has this token: a root that was made meanwhile, against who has it, certifies nobody for it.
+    const { id, access } = token === undefined ? this.#cluster() : await this.#refuseSecret(token.role, token.secret)
+    checkProof('credential', request.id, request, binding)
+    const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
+    const certificate = this.#issue(access, { cluster: id, role, id: request.id }, request.publicKey, lifetimes.clientMs)
+    return { certificate, role, trust: trustOf(id, access) }
+  }
+
+  /**
+   * A certificate for the manager that asks itself, on no record and valid for 12 h, or until `untilMs` if that is later: when its own is
+   * not in time nobody lets it in, and a renewal needs the others, whose own may have ended too. Undefined before the first record.
+   */
+  stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
+    const { cluster } = this.#world.store.view()
+    if (cluster === undefined) return undefined
+    const lifeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#world.wallMs())
+    return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifeMs)
+  }
+
+  /** What every member must know; who is none by its certificate gets no keys. @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded */
+  trust(to: 'member' | 'stranger'): TrustNews {
+    const cluster = this.#cluster()
+    const { id, access, demotedNodes, version } = cluster
+    const keyring = to === 'member' ? this.#keyring(access) : undefined
+    return {
+      trust: trustOf(id, access),
+      removed: refusedNodes(cluster),
+      demoted: demotedNodes,
+      called: this.#calledNodes(),
+      keyring,
+      version,
+    }
+  }
+
+  /** What members must know of certificates and keys: all of it at once, and again whenever it changed. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+  async *trustNews(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustNews> {
+    const { store } = this.#world
+    const since = store.view().version
+    let news = this.trust(to)
+    yield news
+    for await (const _ of store.watch({ kinds: ['cluster'], since, signal })) {
+      // Changes that piled up are told once, and those that are nobody's version with the next that is one. What is not told is not made: it may be long.
+      if (this.#cluster().version === news.version) continue
+      news = this.trust(to)
+      yield news
+    }
+  }
+
+  /** Milliseconds until the keys of datagrams are to be rotated; 0: now, or there are none yet. */
+  get rotationDueInMs(): number {
+    const { access, removedNodes } = this.#cluster()
+    return access.keyring === undefined ? 0 : rotationDueInMs(access.keyring, this.#world.wallMs(), removedNodes.length)
+  }
+
+  /** The next keys of datagrams, or the first. */
+  async rotateKeyring(): Promise<void> {
+    await this.#changeAccess((access) => withNextKeyring(access, this.#authority(), this.#cluster().removedNodes.length))
+  }
+
+  /** The roots, for people. */
+  describe(): CertificateAuthority {
+    const { access } = this.#cluster()
+    const step = rotationStep(access, this.#world.store.view().nodes())
+    const roots = access.roots.map(({ certificate, state }) => ({
+      digest: digestOf(certificate),
+      state,
+      notAfter: new Date(readCertificate(certificate).notAfterMs),
+    }))
+    return { roots, waitingFor: step.type === 'waiting' ? step.nodes : [] }
+  }
+
+  /** A new secret for this token; the old one is refused from now on. */
+  async rotateToken(role: NodeRole, requestId?: string): Promise<void> {
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), requestId)
+  }
+
+  /**
+   * A new root issues from now on, and the manager's token is another one. It is not told to who asked: a thief who rotates ends himself.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
+   */
+  async rotateRoot(requestId?: string): Promise<void> {
+    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), requestId)
+  }
+
+  /** Retires roots nobody who is up needs any more. */
+  async stepRotation(): Promise<void> {
+    const { access } = this.#cluster()
+    if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
+  }
+
+  async #changeAccess(change: (access: Access) => Access | Promise<Access>, requestId?: string): Promise<void> {
+    const { access, version } = this.#cluster()
+    const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }] as const
+    await this.#world.store.submit(ops, { by: 'leader', ...(requestId !== undefined && { requestId }) })
+  }
+
+  /** Also those who are managers already: one whose answer got lost in a crash knows nothing of it. */
+  #calledNodes(): readonly string[] {
+    const view = this.#world.store.view()
+    if (this.#called?.at !== view.version) {
+      const nodes = [...view.nodes()].flatMap(({ id, role, becoming }) =>
+        role === 'manager' || becoming === 'manager' ? [id] : [],
+      )
+      this.#called = { at: view.version, nodes }
+    }
+    return this.#called.nodes
+  }
+
+  #keyring(access: Access): Keyring | undefined {
+    if (this.#opened?.sealed !== access.keyring)
+      this.#opened = access.keyring && { sealed: access.keyring, ring: openKeyring(access.keyring, this.#authority()) }
+    return this.#opened?.ring
+  }
+
+  #recordOf(request: JoinRequest): Op {
+    const { id, role, name, address, isEphemeral } = request
+    const raftId = role === 'manager' ? this.#newRaftId() : undefined
+    refuseManyLabels({}, request.labels)
+    const isOwnAvailability = role === 'worker' && request.availability !== 'active'
+    const { labels, availability } = withRestored(request, this.#world.store.view().nodeByName(name))
+    const its = { ...(isEphemeral && { isEphemeral }), ...(isOwnAvailability && { isOwnAvailability }) }
+    return { op: 'node.create', id, role, raftId, name, address, availability, labels, ...its }
+  }
+
+  /** With its version: an answer that was long on its way takes back no later news. */
+  #trustNow(): Pick<JoinAnswer, 'trust' | 'version'> {
+    const { id, access, version } = this.#cluster()
+    return { trust: trustOf(id, access), version }
+  }
+
+  async #certify(
+    { id, role, address: was, isEphemeral }: Pick<Node, 'id' | 'role' | 'address' | 'isEphemeral'>,
+    { publicKey, keyBefore }: { readonly publicKey: Uint8Array; readonly keyBefore: string | undefined },
+    address: string,
+    before: readonly Op[] = [],
+  ): Promise<Uint8Array> {
+    const { access, id: cluster } = this.#cluster()
+    const certificate = this.#issue(
+      access,
+      { cluster, role, id },
+      publicKey,
+      isEphemeral ? lifetimes.ephemeralMs : lifetimes.nodeMs,
+    )
+    const facts = certificateFacts(certificate, access)
+    const moved = address === was ? [] : [{ op: 'node.update', id, address } as const]
+    await this.#world.store.submit([...before, ...moved, { op: 'node.certify', id, ...facts, before: keyBefore }], { by: id })
+    return certificate
+  }
+
+  #issue(access: Access, subject: Subject, publicKey: Uint8Array, lifeMs: number): Uint8Array {
+    return issueFrom(access, this.#authority(), subject, checkPublicKey(publicKey), lifeMs)
+  }
+
+  #authority(): AuthorityWorld {
+    return { cluster: this.#cluster().id, dataKey: this.#world.dataKey, nowMs: this.#world.wallMs() }
+  }
+
+  #cluster(): Cluster {
+    const { cluster } = this.#world.store.view()
+    if (cluster !== undefined) return cluster
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
+  }
+
+  #node(id: string): Node {
+    const record = this.#world.store.view().node(id)
+    if (record !== undefined) return record
+    throw new SkeinError('ERR_SKEIN_REMOVED', `node ${id} is not of this cluster, or was removed from it`, { node: id })
+  }
+
+  #dataKeyFor(role: NodeRole): Uint8Array | undefined {
+    return role === 'manager' ? this.#world.dataKey : undefined
+  }
+
+  #refuseRemoved(node: string): void {
+    if (!isRefused(this.#cluster(), node)) return
+    throw new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed from this cluster; join with an empty directory`, {
+      node,
+    })
+  }
+
+  /** A join token is no proof of being a certain node: only that node's key is. */
+  #refuseOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
+    if (certificate?.key === fingerprint(publicKey)) return
+    const words = `node id ${id} belongs to another key; join with an empty directory`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: id })
+  }
+
+  #newRaftId(): number {
+    for (;;) {
+      const id = 1 + below(this.#world.random, raftIdBound)
+      if (!this.#world.raftIdTaken(id)) return id
+    }
+  }
+}
+
+/** It ended before it heard that it was taken in, and was started again under another name. */
+function renamed({ id, name, labels: were }: Node, { name: wished, labels }: JoinRequest): Op[] {
+  if (name === wished) return []
+  refuseManyLabels(were, labels)
+  return [{ op: 'node.update', id, name: wished, labels }]
+}
+
+/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
+function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
+  const size = labelsBytes({ ...were, ...brought })
+  if (size <= broughtLabelsBytesMax || size <= labelsBytes(were)) return
+  const words = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'labels', size, limit: broughtLabelsBytesMax })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
+function refuseOldKey({ id, name, certificate }: Node, key: string): void {
+  if (certificate === undefined || certificate.key === key || certificate.before === key) return
+  const words = `join.renew: node ${name} (${id}) has another key since; if this is an old copy of its directory, join again with an empty one`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'returning', verb: 'join.renew' })
+}
+
+/** What the record keeps of a certificate. */
+export function certificateFacts(certificate: Uint8Array, access: Access): NodeCertificate {
+  const { fingerprint: key, notAfterMs } = readCertificate(certificate)
+  return { key, root: digestOf(issuingRoot(access).certificate), notAfterMs }
+}
+
+function checkProof(
+  purpose: 'join' | 'renew' | 'credential',
+  id: string,
+  { publicKey, proof }: KeyRequest,
+  binding: Uint8Array,
+): void {
+  if (checkPossession({ purpose, id, publicKey, binding }, proof)) return
+  const words = `join.${purpose}: the proof that this key is the caller’s does not hold for this link`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'newcomer', verb: `join.${purpose}` })
+}

@@ -1,0 +1,149 @@
+/** What a manager does for the others before its raft stops. */
+import type { CallHead, ControlVerbs } from '../../api/control.js'
+import type { Clock } from '../../base/clock.js'
+import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import type { Membership } from '../../dispatcher/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { RaftRunner } from '../../raft/runner/index.js'
+import type { Store } from '../../store/store.js'
+import type { RaftLinks } from '../replica/raft-links.js'
+import type { WantedMember } from './roles.js'
+import { planSuccession, type SuccessionView, successorOf } from './succession.js'
+
+export interface DepartureWorld {
+  readonly node: string
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
+  readonly links: Pick<RaftLinks, 'nodeOf'>
+  readonly pool: Pick<LinkPool, 'link' | 'observe'>
+  readonly membership: Pick<Membership, 'member' | 'observe'> | undefined
+  readonly store: Pick<Store, 'view' | 'submit'>
+  /** The leader, if it can be asked. */
+  leaderNode(): string | undefined
+  forward(node: string, verb: 'nodes.remove', params: ControlVerbs['nodes.remove'][0], head: CallHead): Promise<unknown>
+}
+
+/** A learner catches up, an election ends, and raft lets a member go within this. A process manager kills what takes much longer to stop. */
+const leaveWithinMs = 6_000
+const lookAgainMs = 50
+
+/** Hands leadership over, if this manager has it and another one stays: a planned stop costs no election timeout. Never rejects. */
+export async function handOver(world: DepartureWorld): Promise<void> {
+  const { raft, logger } = world
+  const tried = new Set<number>()
+  for (;;) {
+    const view = viewOf(world)
+    const to = view && successorOf({ ...view, staying: view.staying.filter(({ raftId }) => !tried.has(raftId)) })
+    if (to === undefined) return
+    tried.add(to)
+    try {
+      await unlessGone(world, to, raft.transferLeadership(to))
+    } catch (error) {
+      logger.debug({ to, error: messageOf(error) }, 'leadership was not handed over')
+    }
+  }
+}
+
+/**
+ * Takes this manager out of raft and out of the cluster's records: it keeps nothing on a disk, so it cannot come back, and would count as a
+ * dead voter for ever. The last manager has nobody to leave anything to. Never rejects.
+ */
+export async function leaveForGood(world: DepartureWorld): Promise<void> {
+  const { clock, logger, node, random, pool } = world
+  const endMs = clock.now() + leaveWithinMs
+  const requestId = makeId(random)
+  let refusal: unknown
+  let isRemoved = false
+  // Its link ends with its record, mostly before the answer: then the next attempt to link is refused.
+  const undo = pool.observe((event) => {
+    if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
+  })
+  while (!isRemoved && clock.now() < endMs && stayingManagers(world).length > 0) {
+    await bequeath(world, endMs)
+    const leader = world.leaderNode()
+    if (leader !== undefined && leader !== node) {
+      try {
+        const head = { requestId, deadlineMs: Math.max(1, endMs - clock.now()) }
+        await world.forward(leader, 'nodes.remove', { ref: node, force: true }, head)
+        isRemoved = true
+      } catch (error) {
+        isRemoved ||= isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND'])
+        refusal = error
+      }
+    }
+    if (!isRemoved) await pause(clock, lookAgainMs)
+  }
+  undo()
+  if (!isRemoved && refusal !== undefined && stayingManagers(world).length > 0)
+    logger.warn({ error: messageOf(refusal) }, `this manager stops, and still counts as one: ${messageOf(refusal)}`)
+}
+
+/** As leader: another manager votes and leads afterwards, unless that takes too long. */
+async function bequeath(world: DepartureWorld, endMs: number): Promise<void> {
+  const { clock, raft, logger } = world
+  while (clock.now() < endMs) {
+    const view = viewOf(world)
+    if (view === undefined || view.staying.length === 0) return
+    const step = planSuccession(view)
+    try {
+      await sayStopped(world, endMs)
+      if (step?.type === 'hand-over') return await handOver(world)
+      if (step !== undefined) await raft.changeConf({ changes: [step.change] }, { deadlineMs: endMs - clock.now() })
+    } catch (error) {
+      logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
+    }
+    await pause(clock, lookAgainMs)
+  }
+}
+
+/** Its goodbye was lost where the leader stopped too. Without it managers that stop together would hand over to each other in turn. */
+async function sayStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
+  if (store.view().node(id)?.state === 'down') return
+  const ops = [{ op: 'node.status', id, state: 'down', message: 'stopped' }] as const
+  await store.submit(ops, { by: 'leader', deadlineMs: Math.max(1, endMs - clock.now()) })
+}
+
+/** Undefined when this manager does not lead. */
+function viewOf(world: DepartureWorld): SuccessionView | undefined {
+  const { id: self, role, conf, commitIndex, progress, quorum } = world.raft.status()
+  if (role !== 'leader') return undefined
+  return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(world) }
+}
+
+/** A peer that stops says goodbye first, and its record says `down` from then on; where the leader stops too, only the members hear of it. */
+function stayingManagers({ node, store, pool, membership }: DepartureWorld): readonly WantedMember[] {
+  return [...store.view().nodes()].flatMap(({ id, role, state, raftId }) => {
+    const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
+    const stays = role === 'manager' && id !== node && isHere
+    return stays && raftId !== undefined ? [{ node: id, raftId }] : []
+  })
+}
+
+/** Rejects when this member says goodbye, or its link ends, before: it stops as well. */
+async function unlessGone({ links, pool, membership }: DepartureWorld, to: number, done: Promise<void>): Promise<void> {
+  const undo: (() => void)[] = []
+  const gone = new Promise<never>((_, reject) => {
+    const end = (): void => reject(new Error('it stopped as well'))
+    undo.push(
+      pool.observe((event) => {
+        if (event.type === 'down' && event.node === links.nodeOf(to)) end()
+      }),
+    )
+    const look = (): void => {
+      if (membership?.member(links.nodeOf(to) ?? '')?.state === 'left') end()
+    }
+    if (membership !== undefined) undo.push(membership.observe(look))
+    look()
+  })
+  try {
+    await Promise.race([done, gone])
+  } finally {
+    for (const act of undo) act()
+  }
+}

@@ -1,0 +1,28 @@
+import type { RaftId } from '../../raft/runner/index.js'
+import { RaftDisk } from '../../raft/wal/index.js'
+import { RecordSealer, type RecordSealing } from '../../security/index.js'
+import { snapshotChunks, type Tables } from '../../store/index.js'
+import { sealEach } from './sealed-machine.js'
+
+export interface FirstLogOptions {
+  /** Empty, or not there yet. */
+  readonly dir: string
+  readonly raftId: RaftId
+  readonly sealing: RecordSealing
+}
+
+/**
+ * Makes the log of a manager that begins with these tables, as its group's only member: they are its first snapshot, at their own version.
+ * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE
+ */
+export async function writeFirstLog(tables: Tables, { dir, raftId, sealing }: FirstLogOptions): Promise<void> {
+  const [index, term] = [tables.version, 1]
+  const confState = { voters: [raftId], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  const { disk } = await RaftDisk.open({ dir, clusterId: sealing.cluster, nodeId: raftId })
+  try {
+    await disk.saveSnapshot({ index, term, confState }, sealEach(snapshotChunks(tables), new RecordSealer('snapshots', sealing)))
+    await disk.append([{ snapshot: { kind: 'installed', index, term, confState }, hardState: { term, vote: 0, commit: index } }])
+  } finally {
+    await disk.close()
+  }
+}

@@ -1,0 +1,73 @@
+/** A peer that runs on while its machine gets another address (DHCP, another network) tells the others where it is now. */
+import type { ManagerAddress } from '../../api/session.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
+import { AddressCore, type Finding, findAddress, findingByRoute, heardAt } from './choose-address.js'
+
+export interface AddressWorld {
+  readonly node: string
+  /** Where the peer listens; '' when it only dials out. */
+  readonly bound: string
+  /** As the options say: then it is the operator's to keep true. */
+  readonly advertise: string | undefined
+  /** What others were told at the start. */
+  readonly told: string
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborts when the peer stops. */
+  readonly signal: AbortSignal
+  interfaces(): readonly InterfaceAddress[]
+  /** The address of this machine from which packets to that host would go; undefined: there is no way to it. */
+  sourceTo(host: string): Promise<string | undefined>
+  managers(): readonly ManagerAddress[]
+  /** Tells everybody. */
+  moved(address: string): Promise<void>
+}
+
+/** A look costs a tenth of a millisecond. */
+const lookMs = 2_000
+/** Managers to whom the way is looked up. */
+const routesMax = 8
+
+/** Looks until the signal; for a peer whose address is fixed it does nothing. */
+export function followAddress(world: AddressWorld): void {
+  const { bound, advertise, told, clock, logger, signal } = world
+  if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
+  const core = new AddressCore(told)
+  let isLooking = false
+  const look = async (): Promise<void> => {
+    const address = await findNow(world, core.told)
+    if (signal.aborted) return
+    const before = core.told
+    const verdict = core.look(clock.now(), address)
+    if (verdict?.type === 'lost')
+      logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
+    if (verdict?.type !== 'moved') return
+    logger.info({ before, now: verdict.address }, 'this machine has another address; the others are told')
+    await world.moved(verdict.address)
+  }
+  const cancel = clock.every(lookMs, () => {
+    if (isLooking) return
+    isLooking = true
+    look()
+      .catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the new address could not be saved'))
+      .finally(() => {
+        isLooking = false
+      })
+  })
+  signal.addEventListener('abort', cancel, { once: true })
+}
+
+async function findNow(
+  { node, bound, told: home, interfaces, managers, sourceTo }: AddressWorld,
+  told: string,
+): Promise<string | undefined> {
+  const addresses = heardAt(bound, interfaces())
+  const others = managers().flatMap((each) => (each.node === node ? [] : [each.address]))
+  let finding: Finding = findAddress(home, told, bound, addresses, others)
+  if (finding.state === 'asks-routes')
+    finding = findingByRoute(await Promise.all(finding.to.slice(0, routesMax).map(sourceTo)), bound, addresses)
+  return finding.state === 'found' ? finding.address : undefined
+}

@@ -1,0 +1,200 @@
+import { abortable } from '../../base/abort.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { type DialOptions, evidenceOf, type Link, type LinkPool } from '../../overlay/transport/index.js'
+import {
+  Credentials,
+  isKeyString,
+  type JoinToken,
+  makeKeyPair,
+  parseJoinString,
+  parseKeyString,
+  trustOfToken,
+} from '../../security/index.js'
+import { systemClock, systemLookup, systemRandom } from '../machine/system-world.js'
+import { clientPool } from './client-pool.js'
+import { askCredential, managersAsOf } from './join-requests.js'
+import type { ManagersInReach, OtherManager } from './manager-choice.js'
+import { Seeds } from './seeds.js'
+
+/** Longest wait for one address before the next is tried: first, and once all were. A link takes some five round trips. */
+const [promptMs, patientMs] = [2_000, 10_000]
+/** Addresses to ask, before workers name no more: who answers as one may be anybody with its key. */
+const knownMax = 32
+
+/** Where to ask and as whom. */
+interface Target {
+  readonly addresses: readonly string[]
+  readonly credentials: Credentials
+  /** Undefined for a key string: its certificate is what it is. */
+  readonly token: JoinToken | undefined
+}
+
+type Dial = DialOptions & { readonly deadlineMs: number }
+
+/** A client's ways to the addresses of its URL. */
+export class ClientLinks implements ManagersInReach {
+  readonly #target: Target
+  readonly #seeds: Seeds
+  /** Addresses behind the names of the URL, as last looked up, and of managers that workers there name. */
+  #known: string[] = []
+  readonly #pool: LinkPool
+  readonly #stopping = new AbortController()
+  #current: Link | undefined
+  #dialing: Promise<Link> | undefined
+  #turn = 0
+
+  /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
+  constructor(url: string) {
+    this.#target = targetOf(url)
+    const { addresses, credentials } = this.#target
+    this.#seeds = new Seeds(addresses, systemLookup, systemClock)
+    this.#pool = clientPool(credentials, { clock: systemClock, random: systemRandom })
+  }
+
+  /** Aborts when there will be no more links. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  async any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
+    if (this.#current?.isUp === true) return this.#current
+    const over = new AbortController()
+    const late = pause(systemClock, deadlineMs, over.signal).then(() => {
+      throw this.#unreachable(`within ${Math.round(deadlineMs)} ms`)
+    })
+    try {
+      return await Promise.race([this.reach(signal), late])
+    } finally {
+      over.abort()
+    }
+  }
+
+  /** As `any`, however long it takes. */
+  async reach(signal: AbortSignal | undefined): Promise<Link> {
+    if (this.#current?.isUp === true) return this.#current
+    // Callers that come together share one dial; who gives up leaves it to the others.
+    this.#dialing ??= this.#dialShared()
+    return signal === undefined ? await this.#dialing : await abortable(this.#dialing, signal, 'dial')
+  }
+
+  others({ dialledAt }: Link): readonly OtherManager[] {
+    return this.#known.filter((address) => address !== dialledAt).map((address) => ({ address }))
+  }
+
+  dial(address: string): Promise<Link> {
+    return this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort()
+    return this.#pool.stop()
+  }
+
+  async #dialShared(): Promise<Link> {
+    try {
+      const link = await this.#dialNext(promptMs)
+      // Over a worker's link an operator may do next to nothing: the next call looks again.
+      if (link.identity.role === 'manager' || !this.#isOperator) this.#current = link
+      return link
+    } finally {
+      this.#dialing = undefined
+    }
+  }
+
+  async #dialNext(deadlineMs: number): Promise<Link> {
+    const addresses = await this.#seeds.list(deadlineMs)
+    const first = this.#turn % addresses.length
+    this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
+    const signal = this.stopping
+    let last: unknown = this.#unreachable(this.#seeds.unknown.map(({ said, why }) => `(${said}: ${why})`).join(' '))
+    // A worker passes on what its own key may do, which is less than an operator's: it is asked when no manager answers.
+    const workers: Link[] = []
+    let mayAnswerYet = addresses.length === 0
+    // Those that are named meanwhile among them.
+    for (const address of this.#known) {
+      this.#turn++
+      try {
+        const link = await this.#dialOne(address, { deadlineMs, signal })
+        if (link.identity.role === 'manager') {
+          closeAll(workers)
+          return link
+        }
+        workers.push(link)
+        if (this.#isOperator) await this.#hear(link)
+        mayAnswerYet ||= !link.isUp
+      } catch (error) {
+        last = error
+        // Too slow; or it took another role, and so another certificate, while it was asked.
+        mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
+      }
+    }
+    if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#isOperator)) {
+      closeAll(workers)
+      return await this.#dialNext(patientMs)
+    }
+    const [worker, ...others] = workers
+    closeAll(others)
+    if (worker !== undefined) return worker
+    throw last
+  }
+
+  get #isOperator(): boolean {
+    return this.#target.credentials.role === 'operator'
+  }
+
+  async #dialOne(address: string, how: Dial): Promise<Link> {
+    const { token, credentials } = this.#target
+    if (token !== undefined && !isFresh(credentials)) await this.#certify(token, address, how)
+    return await this.#pool.dial(address, how)
+  }
+
+  /** Says the token to a manager for a certificate. @throws {SkeinError} ERR_SKEIN_NOT_LEADER: a worker is there */
+  async #certify(token: JoinToken, address: string, how: DialOptions): Promise<void> {
+    const { credentials } = this.#target
+    const { role, secret } = token
+    credentials.replace({ own: undefined, trust: trustOfToken(token) })
+    const keys = await makeKeyPair()
+    const link = await this.#pool.dial(address, { ...how, purpose: 'bulk' })
+    try {
+      const { own, trust } = await askCredential(link, keys, { role, secret }, systemRandom)
+      credentials.replace({ own, trust })
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) await this.#hear(link)
+      throw error
+    } finally {
+      link.close('answered')
+    }
+  }
+
+  /** A manager of the URL may be a worker by now: whom it names is asked as well. */
+  async #hear(worker: Link): Promise<void> {
+    const named = (await managersAsOf(worker)).filter((address) => !this.#known.includes(address))
+    if (this.#known.length < knownMax) this.#known.push(...named)
+  }
+
+  #unreachable(when: string): SkeinError {
+    const address = this.#target.addresses.join(',')
+    return new SkeinError('ERR_SKEIN_UNREACHABLE', `nobody answered at ${address} ${when}`.trimEnd(), { address })
+  }
+}
+
+function targetOf(url: string): Target {
+  const wallMs = (): number => systemClock.wallMs()
+  if (isKeyString(url)) {
+    const { own, trust, addresses } = parseKeyString(url)
+    return { addresses, credentials: new Credentials({ own, trust }, wallMs), token: undefined }
+  }
+  const { token, addresses } = parseJoinString(url)
+  const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, wallMs)
+  return { addresses, credentials, token }
+}
+
+/** Half of its life is left: a link that begins now will not outlive it soon. */
+function isFresh({ certificate }: Credentials): boolean {
+  return certificate !== undefined && systemClock.wallMs() < (certificate.notBeforeMs + certificate.notAfterMs) / 2
+}
+
+function closeAll(links: readonly Link[]): void {
+  for (const link of links) link.close('not in use')
+}

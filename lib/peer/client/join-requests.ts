@@ -1,0 +1,133 @@
+import {
+  type CredentialAnswer,
+  type JoinAnswer,
+  type JoinRequest,
+  readCredentialAnswer,
+  readJoinAnswer,
+  readManagersAnswer,
+  type TokenClaim,
+} from '../../api/join.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import { heldName } from '../../model/node.js'
+import type { Link } from '../../overlay/transport/index.js'
+import { checkNew, digestOf, type KeyPair, type OwnCertificate, provePossession, readCertificate } from '../../security/index.js'
+import { type AskOptions, askManagers, isOfSomebodyElse, mayPass } from './ask-managers.js'
+
+export interface JoinAttempt extends Omit<AskOptions, 'what' | 'timeoutMs'> {
+  readonly keys: KeyPair
+  /** Digest of the root that the token pins. */
+  readonly root: string
+  readonly request: Omit<JoinRequest, 'publicKey' | 'proof'>
+}
+
+/** A newcomer gives up when nobody could take it in for this long. */
+const joinTimeoutMs = 30_000
+const callMs = 5_000
+/** Of the managers that a worker names so many are tried: its key may be in anybody's hands. */
+const namedMax = 16
+/**
+ * Of one that died under our name the managers know within seconds: past that a name whose holder is up is another's. Of one that nobody
+ * can dial (NAT) only its silence says so, and that takes half a minute.
+ */
+const [heldNameMs, silentNameMs] = [10_000, 45_000]
+
+/**
+ * Asks the addresses in turn to be taken in; the same node may ask again. The pool's credentials pin the root, so the secret is
+ * said only to a manager whose certificate that root has issued.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION,
+ * ERR_SKEIN_REMOVED, ERR_SKEIN_ALREADY_EXISTS at once (later if the other of this name may have died: after 10 s, or 45 s where it is silent); ERR_SKEIN_UNREACHABLE or ERR_SKEIN_NO_QUORUM after 30 s
+ */
+export async function joinCluster(attempt: JoinAttempt): Promise<JoinAnswer> {
+  const { clock, root } = attempt
+  const answer = await askUntilFree(attempt)
+  const { roots, retired } = answer.trust
+  if (![...roots, ...retired].some((each) => digestOf(each) === root)) {
+    throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'the answer to join.join: the pinned root is not among its roots', {
+      path: 'trust',
+    })
+  }
+  checkNew(readCertificate(answer.certificate), clock.wallMs())
+  return answer
+}
+
+async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt): Promise<JoinAnswer> {
+  const { publicKey } = keys
+  const { clock } = options
+  const beganMs = clock.now()
+  /** The last word of who leads, as long as it is that nobody can tell yet. */
+  let silence: SkeinError | undefined
+  /** How often a worker was asked: each time another of the managers that it names is tried, as some may be down. */
+  let turn = 0
+  const ask = async (link: Link): Promise<JoinAnswer> => {
+    if (link.identity.role !== 'manager') {
+      const named = await managersAsOf(link)
+      throw noManager(link, named[turn++ % named.length])
+    }
+    const proof = provePossession(keys, { purpose: 'join', id: request.id, publicKey, binding: link.binding })
+    try {
+      return readJoinAnswer(await link.call('join.join', { ...request, publicKey, proof }, { deadlineMs: callMs }))
+    } catch (error) {
+      if (isHeld(error, 'silent')) silence = error
+      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) silence = undefined
+      throw isHeld(error, 'alive') && clock.now() - beganMs >= heldNameMs ? taken(error, request.name) : error
+    }
+  }
+  for (;;) {
+    const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
+    const endMs = clock.now() + timeoutMs
+    try {
+      return await askManagers({ ...options, what: 'join', timeoutMs }, ask)
+    } catch (error) {
+      const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
+      if (silence === undefined || !isOver) throw error // aborted, or refused for good
+      if (clock.now() - beganMs >= silentNameMs) throw taken(silence, request.name)
+    }
+  }
+}
+
+function isHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === heldName[how]
+}
+
+function taken(cause: SkeinError, name: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', cause.message, { kind: 'node', name }, { cause })
+}
+
+/**
+ * Why no join token's secret is said here: it is for managers alone, as a worker's key may be in other hands, at an address that a join
+ * string names.
+ * @param address where to ask instead
+ */
+function noManager({ identity, remote }: Link, address?: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', `${remote} is a ${identity.role}; ask a manager`, {
+    leader: undefined,
+    ...(address !== undefined && { address }),
+  })
+}
+
+/** Where managers are, as whoever is there says; nowhere, if it says nothing of the kind. */
+export async function managersAsOf(link: Link): Promise<readonly string[]> {
+  try {
+    return readManagersAnswer(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
+  } catch {
+    return []
+  }
+}
+
+/** A client's certificate for these keys, asked over this link. @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_NOT_LEADER (a worker was asked) */
+export async function askCredential(
+  link: Link,
+  keys: KeyPair,
+  token: TokenClaim | undefined,
+  random: Random,
+): Promise<CredentialAnswer & { readonly own: OwnCertificate }> {
+  if (token !== undefined && link.identity.role !== 'manager') throw noManager(link)
+  const { publicKey } = keys
+  const id = makeId(random)
+  const proof = provePossession(keys, { purpose: 'credential', id, publicKey, binding: link.binding })
+  const request = { id, publicKey, proof, ...(token && { token }) }
+  const answer = readCredentialAnswer(await link.call('join.credential', request, { deadlineMs: callMs }))
+  return { ...answer, own: { certificate: answer.certificate, keys } }
+}

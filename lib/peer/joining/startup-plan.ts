@@ -1,0 +1,137 @@
+import { SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import {
+  digestOf,
+  foundAccess,
+  type Invitation,
+  issueFrom,
+  type JoinToken,
+  lifetimes,
+  makeKeyPair,
+  makeSealKey,
+  parseJoinString,
+  readCertificate,
+  type StoredKeys,
+  trustOf,
+  trustOfToken,
+} from '../../security/index.js'
+import type { StoredIdentity } from '../directory/state-dir.js'
+
+/** Who a starting peer is to be. */
+export interface Plan {
+  /** The epoch is the starting peer's own to choose. */
+  readonly identity: Omit<StoredIdentity, 'epoch'>
+  readonly keys: StoredKeys
+  /** By which it has to be taken in first. */
+  readonly invitation: Invitation | undefined
+  /** Of the join string that one who comes back was given, if he does not know its root: of another cluster, or of this one since its root was rotated. */
+  readonly doubtful: JoinToken | undefined
+}
+
+export interface PlanWorld {
+  /** For messages. */
+  readonly dir: string | undefined
+  readonly name: string
+  /** False: nobody asked for this name, and one that the directory has already is as good. */
+  readonly isNamed: boolean
+  readonly joinString: string | undefined
+  /** What the directory says, if it says anything. */
+  readonly stored: StoredIdentity | undefined
+  readonly keys: StoredKeys | undefined
+  readonly nowMs: number
+  /** Must not be guessable. */
+  readonly random: Random
+}
+
+/**
+ * What the directory says, else a newcomer with a token, else the founder of a cluster.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT
+ */
+export async function planPeer(world: PlanWorld): Promise<Plan> {
+  const invitation = world.joinString === undefined ? undefined : parseJoinString(world.joinString)
+  if (world.stored !== undefined) return comeBack(world, world.stored, invitation)
+  // Keys are written before the identity, and from its first record on a peer has both: founding anew would write over what opens its log.
+  if (world.keys?.certificate !== undefined && world.keys.founding === undefined) {
+    const words = `dir ${world.dir}: it holds the keys of a peer, and who that is (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
+  }
+  const keys = world.keys?.keys ?? (await makeKeyPair())
+  const fresh = { format: 1, node: makeId(world.random), name: world.name, address: '', managers: [] } as const
+  if (invitation === undefined) return await found(world, { ...fresh, managers: [] }, keys)
+  const { role } = invitation.token
+  return {
+    identity: { ...fresh, managers: [], cluster: '', role, joining: true },
+    keys: newcomer(keys, invitation.token, world.keys?.meeting),
+    invitation,
+    doubtful: undefined,
+  }
+}
+
+function comeBack({ dir, keys, name, isNamed }: PlanWorld, stored: StoredIdentity, invitation: Invitation | undefined): Plan {
+  if (keys === undefined) {
+    const words = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'keys.json' })
+  }
+  refuseOthersKeys(dir, stored, keys)
+  const isFounded = stored.hasLog === true && stored.founding !== true
+  if (stored.joining === true) {
+    if (invitation === undefined) {
+      throw new SkeinError(
+        'ERR_SKEIN_INVALID_OPTION',
+        `join: dir ${dir} was left in the middle of joining; give the join string again`,
+        { option: 'join' },
+      )
+    }
+    // Of the start before only the id and the key count: what it asked for may be what it was refused for.
+    const identity = { ...stored, role: invitation.token.role, ...(isNamed && { name }) }
+    return { identity, keys: newcomer(keys.keys, invitation.token, keys.meeting), invitation, doubtful: undefined }
+  }
+  // It ended between two writes, when the first records were there: the founding token opens nothing any more.
+  const kept = isFounded ? { ...keys, founding: undefined, meeting: undefined } : keys
+  return {
+    identity: stored,
+    keys: kept,
+    invitation: undefined,
+    doubtful: invitation && !isOf(keys, invitation.token) ? invitation.token : undefined,
+  }
+}
+
+/** It would run as both: as one by what it says, as the other by what it shows, and keep that one's own process out. */
+function refuseOthersKeys(dir: string | undefined, { node }: StoredIdentity, { certificate }: StoredKeys): void {
+  const owner = certificate && readCertificate(certificate).subject.name
+  if (owner === undefined || owner === node) return
+  const words = `dir ${dir}: identity.json is of node ${node}, and keys.json of node ${owner}; put back the one that belongs here, or give this peer an empty directory to join as a new node`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'keys.json' })
+}
+
+/** Everything the first leader needs to write the first records; kept on disk until they are written. */
+async function found(
+  { nowMs, random }: PlanWorld,
+  fresh: Omit<StoredIdentity, 'cluster' | 'role' | 'epoch'>,
+  keys: StoredKeys['keys'],
+): Promise<Plan> {
+  const cluster = makeId(random)
+  const dataKey = makeSealKey()
+  const authority = { cluster, dataKey, nowMs }
+  const access = await foundAccess(authority, random)
+  const subject = { cluster, role: 'manager', id: fresh.node } as const
+  const certificate = issueFrom(access, authority, subject, keys.publicKey, lifetimes.nodeMs)
+  const raftId = 1 + Math.floor(random() * (2 ** 48 - 1))
+  return {
+    identity: { ...fresh, cluster, role: 'manager', raftId, founding: true },
+    keys: { keys, certificate, trust: trustOf(cluster, access), dataKey, founding: access },
+    invitation: undefined,
+    doubtful: undefined,
+  }
+}
+
+function newcomer(keys: StoredKeys['keys'], token: JoinToken, meeting: StoredKeys['meeting']): StoredKeys {
+  return { keys, certificate: undefined, trust: trustOfToken(token), dataKey: undefined, founding: undefined, meeting }
+}
+
+/** Whether the token pins one of the roots this directory knows. */
+function isOf({ trust }: StoredKeys, { root }: JoinToken): boolean {
+  if (trust.type === 'pin') return trust.digest === root
+  return [...trust.roots, ...trust.retired].some((each) => digestOf(each) === root)
+}

@@ -1,0 +1,261 @@
+/** Gossip as a peer takes part in it: over the links to the managers, with what the store says of nodes. */
+import type { Agent } from '../../agent/index.js'
+import { networkOf } from '../../api/endpoint-rows.js'
+import type { TaskReport } from '../../api/session.js'
+import type { NodeLoad } from '../../api/types.js'
+import {
+  type LoadRow,
+  loadTable,
+  managersScope,
+  type OwnHealth,
+  type Rows,
+  readLoadRow,
+  readTaskRow,
+  type TaskRow,
+  taskRowOf,
+  taskTable,
+} from '../../api/worker-rows.js'
+import type { Clock } from '../../base/clock.js'
+import type { Random } from '../../base/random.js'
+import { freshLoad } from '../../dispatcher/index.js'
+import { Refusals } from '../../model/cluster.js'
+import type { NodeRole } from '../../model/node.js'
+import { Gossip, type Table } from '../../overlay/gossip/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { Store } from '../../store/index.js'
+import { PeerEndpoints } from '../discovery/endpoints.js'
+import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
+import { OwnEndpoints } from '../discovery/own-endpoints.js'
+import { ClockDifferences } from '../machine/clock-differences.js'
+import { LoadAges } from '../machine/load-ages.js'
+import { LoadMeter } from '../machine/load-meter.js'
+import { thisMachine, thisMachinesCpuTimes, thisMachinesFreeMemory } from '../machine/system-world.js'
+
+export interface PeerGossipOptions {
+  readonly node: string
+  readonly role: NodeRole
+  readonly epoch: number
+  /** host:port that this peer advertises. */
+  readonly address: string
+  readonly pool: Pick<LinkPool, 'link' | 'send' | 'onMessage' | 'observe'>
+  readonly clock: Clock
+  readonly random: Random
+  /** Managers as last heard of. */
+  managers(): readonly string[]
+}
+
+/** How often it is looked whether managers came or went without a link that said so. */
+const lookMs = 1_000
+
+/** Managers hold everybody's rows, workers tell their own to every manager they are linked to. */
+export class PeerGossip implements AsyncDisposable {
+  readonly networks: NetworkGossip
+  readonly endpoints: PeerEndpoints
+  /** To be told of the tasks here. */
+  readonly ownEndpoints: OwnEndpoints
+  readonly #o: PeerGossipOptions
+  readonly #gossip: Gossip
+  readonly #tasks: Table<TaskRow>
+  readonly #load: Table<LoadRow>
+  readonly #loadAges = new LoadAges()
+  readonly #clocks = new ClockDifferences()
+  #role: NodeRole
+  #undo: (() => void)[] = []
+
+  /** Says and hears nothing until `start`. */
+  constructor(options: PeerGossipOptions) {
+    const { node, role, epoch, pool, clock, random } = options
+    this.#o = options
+    this.#role = role
+    this.#gossip = new Gossip({
+      self: node,
+      epoch: firstLifeOf(epoch),
+      clock,
+      random,
+      send: (to, bytes) => pool.send(to, 'gossip', bytes),
+      // A manager passes on what others wrote; a worker speaks for itself, and hears of nobody.
+      accepts: (scope, from, owner) =>
+        networkOf(scope) === undefined
+          ? this.#role === 'worker' || from === owner || pool.link(from)?.identity.role === 'manager'
+          : this.networks.accepts(scope, from, owner),
+      tells: (scope, to, owner) =>
+        networkOf(scope) === undefined
+          ? this.#role === 'worker' || to === owner || pool.link(to)?.identity.role === 'manager'
+          : this.networks.tells(scope, to, owner),
+    })
+    this.networks = new NetworkGossip({ node, role, gossip: this.#gossip, pool, clock, managers: options.managers })
+    this.endpoints = new PeerEndpoints(this.networks)
+    this.ownEndpoints = new OwnEndpoints(options.address, this.networks)
+    this.#gossip.join(managersScope, { part: partOf(role) })
+    this.#tasks = this.#gossip.table(managersScope, taskTable, readTaskRow)
+    this.#load = this.#gossip.table(managersScope, loadTable, readLoadRow)
+    this.#load.observe(({ owner, key }) => {
+      if (key !== '') return
+      const row = this.#load.get(owner, '')
+      this.#loadAges.saw(owner, row, clock.now())
+      this.#clocks.saw(owner, row, clock.wallMs())
+    })
+  }
+
+  start(): void {
+    const { pool, clock } = this.#o
+    pool.onMessage('gossip', (from, message) => {
+      // An older key of the node, from before it was promoted, may have a link beside the node's own.
+      if ((pool.link(from.node)?.identity.role ?? from.role) !== from.role) return
+      // To a worker only managers speak.
+      if (this.#role === 'manager' || from.role === 'manager') this.#gossip.receive(from.node, message)
+    })
+    this.#undo.push(
+      pool.observe((event) => {
+        this.#meet()
+        if (event.type === 'up') this.#gossip.relinked(event.node)
+        this.networks.meetSoon()
+      }),
+      clock.every(lookMs, () => {
+        this.#meet()
+        this.networks.look()
+      }),
+    )
+    this.#meet()
+    this.#gossip.start()
+  }
+
+  /** A manager begins to hold everybody's rows; a worker forgets them. */
+  become(role: NodeRole): void {
+    this.#role = role
+    this.#gossip.become(managersScope, partOf(role))
+    this.networks.become(role)
+    this.#meet()
+  }
+
+  async stop(): Promise<void> {
+    for (const undo of this.#undo.splice(0)) undo()
+    this.endpoints.stop()
+    this.networks.stop()
+    await this.#gossip.stop()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  /** Where this node's agent keeps the latest of each task. */
+  get ownTasks(): { set(report: TaskReport): void; delete(id: string): void } {
+    return {
+      set: (report) => this.#tasks.set(report.id, taskRowOf(report)),
+      delete: (id) => this.#tasks.delete(id),
+    }
+  }
+
+  /** Tells how busy this node is, and how it is, from now on. */
+  meterLoad(agent: Pick<Agent, 'reserved'>, health: () => OwnHealth): void {
+    const { cpus, memoryBytes } = thisMachine()
+    const meter = new LoadMeter({
+      clock: this.#o.clock,
+      cpuTimes: thisMachinesCpuTimes,
+      memoryFreeBytes: thisMachinesFreeMemory,
+      unreserved: () => {
+        const reserved = agent.reserved()
+        return {
+          unreservedCpuNanos: Math.round(cpus * 1e9) - reserved.cpuNanos,
+          unreservedMemoryBytes: memoryBytes - reserved.memoryBytes,
+          tasks: reserved.tasks,
+        }
+      },
+      health,
+      tell: (load) => this.#load.set('', load),
+    })
+    meter.start()
+    this.#undo.push(() => meter.stop())
+  }
+
+  metrics(): Readonly<Record<string, number>> {
+    const { sent, sentBytes, received, unsent, malformed, strange, overasked, overfull, unreadable } = this.#gossip.counters
+    return {
+      skein_gossip_sent_total: sent,
+      skein_gossip_sent_bytes_total: sentBytes,
+      skein_gossip_received_total: received,
+      skein_gossip_unsent_total: unsent,
+      skein_gossip_malformed_total: malformed,
+      skein_gossip_strange_total: strange,
+      skein_gossip_overasked_total: overasked,
+      skein_gossip_overfull_total: overfull,
+      skein_gossip_unreadable_total: unreadable,
+    }
+  }
+
+  /** Everybody's tasks; on a worker its own. */
+  get tasks(): Rows<TaskRow> {
+    return this.#rowsOf(this.#tasks)
+  }
+
+  /** How busy a node says it is; undefined: its meter did not speak lately, whatever else of the node did. */
+  loadOf(node: string): NodeLoad | undefined {
+    const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
+    if (said === undefined) return undefined
+    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs } = said
+    const clockAheadMs = this.#clocks.aheadMs(node)
+    return {
+      cpu,
+      memoryFreeBytes,
+      lagMs,
+      ...(diskFreeBytes !== undefined && { diskFreeBytes }),
+      ...(syncMs !== undefined && { syncMs }),
+      ...(datagrams !== undefined && { datagrams }),
+      ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
+      ...(clockAheadMs !== undefined && { clockAheadMs }),
+    }
+  }
+
+  /**
+   * A manager goes by raft: who is down is hidden, who was removed is refused. `isLeading`: its tables are those that count.
+   * Returns how to end it.
+   */
+  followStore(store: Pick<Store, 'view' | 'onChange'>, isLeading: () => boolean): () => void {
+    const unfollow = this.networks.followStore(store, isLeading)
+    const states = new Map<string, 'alive' | 'failed'>()
+    const refusals = new Refusals()
+    const look = (): void => {
+      for (const { id, state } of store.view().nodes()) {
+        const standing = state === 'down' ? 'failed' : 'alive'
+        // Told at first also of those that are well: one may be hidden here since this was followed before.
+        if (states.get(id) === standing) continue
+        states.set(id, standing)
+        this.#gossip.standing(id, standing, managersScope)
+      }
+      for (const id of refusals.since(store.view().cluster)) {
+        states.delete(id)
+        this.#loadAges.forget(id)
+        this.#clocks.forget(id)
+        this.#gossip.standing(id, 'removed', managersScope)
+      }
+    }
+    look()
+    const unlisten = store.onChange((changes) => {
+      // None at all: a snapshot replaced everything.
+      if (changes.length === 0 || changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) look()
+    })
+    return () => {
+      unlisten()
+      unfollow()
+    }
+  }
+
+  #meet(): void {
+    const { pool, node, managers } = this.#o
+    const linked = managers().filter((each) => each !== node && pool.link(each) !== undefined)
+    this.#gossip.partners(managersScope, linked)
+  }
+
+  #rowsOf<T>(table: Table<T>): Rows<T> {
+    return {
+      rows: () => table.rows(),
+      watch: (signal) => table.watch(signal),
+      ageMs: (owner) => this.#gossip.ageMs(owner),
+    }
+  }
+}
+
+function partOf(role: NodeRole): 'holder' | 'author' {
+  return role === 'manager' ? 'holder' : 'author'
+}

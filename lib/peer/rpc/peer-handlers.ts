@@ -1,0 +1,121 @@
+/** What a peer answers over its links: method → handler. Each reads its parameters with suspicion. */
+import * as v from 'valibot'
+import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
+import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
+import { readParams, readStreamParams, streamVerbs, unknownOutcome, verbs } from '../../api/control.js'
+import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../api/join.js'
+import type { ManagerAddress } from '../../api/session.js'
+import type { LogLine } from '../../api/types.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Manager } from '../../manager/index.js'
+import { refuseOldManager } from '../../model/level.js'
+import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { authorizeNode, type Identity, mustRenew, outdatedClient } from '../../security/index.js'
+import { installSessionHandlers } from '../session/session-handlers.js'
+import { read } from './read-parameters.js'
+
+export interface HandlerWorld {
+  /** Undefined on a worker. */
+  manager(): Manager | undefined
+  /** Managers as last heard of, for who asks a worker. */
+  managers(): readonly ManagerAddress[]
+  pool(): LinkPool
+  readonly clock: Clock
+  /** How a worker passes its clients' calls on. */
+  readonly relay: ControlCaller
+  /** Answers somebody who holds a founding token and asks whether there is a cluster. */
+  meet(question: unknown): Promise<unknown>
+  localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
+}
+
+const envelopeSchema = v.object({
+  params: v.unknown(),
+  requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
+  deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
+  forwarded: v.boolean(),
+  by: v.optional(v.pipe(v.string(), v.maxLength(64))),
+})
+const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()) })
+const short = v.pipe(v.string(), v.maxLength(255))
+const agentLogsSchema = v.object({ task: short, request: v.unknown() })
+const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), piece: v.instance(Uint8Array) })
+
+/** Their answers open the cluster to whoever has them. */
+const tokenVerbs: ReadonlySet<string> = new Set<Verb>(['invite', 'tokens.rotate'])
+
+/** Fills `handlers`; called once, before the first link. */
+export function installHandlers(handlers: Map<string, RpcHandler>, world: HandlerWorld): void {
+  const manager = (): Manager => {
+    const found = world.manager()
+    if (found !== undefined) return found
+    const [address] = world.managers().map((each) => each.address)
+    throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this peer is a worker; ask a manager', {
+      leader: undefined,
+      ...(address !== undefined && { address }),
+    })
+  }
+  for (const verb of verbs) {
+    handlers.set(`control.${verb}`, async (value, { signal, identity, link }) => {
+      const { params, requestId, deadlineMs, forwarded, by: said } = read(envelopeSchema, value)
+      const by = workerAsking(identity, said)
+      const head = { requestId, deadlineMs, signal, ...(by !== undefined && { by }) }
+      const known = readParams(verb, params)
+      const refusal = 'ref' in known ? authorizeNode(identity, `control.${verb}`, known.ref) : undefined
+      if (refusal !== undefined) throw refusal
+      const own = world.manager()
+      if (own === undefined) return await world.relay.call(verb, known, head)
+      const answer = forwarded ? await own.control.carryOut(verb, known, head) : await own.control.call(verb, known, head)
+      if (identity.role === 'operator' && tokenVerbs.has(verb)) {
+        // The leader may have told a token that came with a new root, and this manager not have heard yet whom that root shuts out.
+        await own.confirm(deadlineMs).catch((error: unknown) => {
+          throw verb === 'invite' ? error : unknownOutcome(verb, requestId, error)
+        })
+        if (!link.isStillBelieved) throw outdatedClient()
+      }
+      return answer
+    })
+  }
+  for (const verb of streamVerbs) {
+    handlers.set(`control.${verb}`, (value, { signal }) => {
+      const { params, forwarded } = read(streamEnvelopeSchema, value)
+      const known = readStreamParams(verb, params)
+      const own = world.manager()
+      if (own === undefined) return world.relay.stream(verb, known, signal)
+      return forwarded ? own.control.carryOutStream(verb, known, signal) : own.control.streamWhileLed(verb, known, signal)
+    })
+  }
+  handlers.set('join.join', async (value, { binding, link }) => {
+    const request = readJoinRequest(value)
+    const refusal = request.role === 'manager' ? refuseOldManager(manager().store.view().cluster, link.version) : undefined
+    if (refusal !== undefined) throw refusal
+    return await manager().joining().join(request, binding)
+  })
+  handlers.set('join.meet', async (value) => await world.meet(value))
+  handlers.set('join.managers', async () => world.managers().map(({ address }) => address))
+  handlers.set(
+    'join.renew',
+    async (value, { identity, binding }) => await manager().joining().renew(identity, readKeyRequest(value), binding),
+  )
+  handlers.set('join.credential', async (value, { identity, binding }) =>
+    manager().desk.credential(identity, readCredentialRequest(value), binding),
+  )
+  handlers.set('join.trust', (_value, { identity, signal }) =>
+    manager().desk.trustNews(mustRenew(identity) ? 'stranger' : 'member', signal),
+  )
+  installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
+  handlers.set('agent.logs', (value, { signal }) => {
+    const { task, request } = read(agentLogsSchema, value)
+    return world.localLogs(task, readStreamParams('logs', request), signal)
+  })
+  handlers.set('raft.snapshot', async (value) => {
+    const { from, piece } = read(snapshotSchema, value)
+    return await manager().raft.receiveSnapshotPiece(from, piece)
+  })
+}
+
+/** Whose key it was a manager says of what it passes on; of anybody else the link does. */
+function workerAsking({ role, node }: Pick<Identity, 'role' | 'node'>, said: string | undefined): string | undefined {
+  if (role === 'worker') return node
+  return role === 'manager' ? said : undefined
+}

@@ -1,0 +1,273 @@
+import { assert } from '../../../base/assert.js'
+import type { Clock } from '../../../base/clock.js'
+import { type Deferred, deferred } from '../../../base/deferred.js'
+import type { HardState, MemoryStorage, Message, Snapshot } from '../../core/index.js'
+import type { RaftDisk, SnapshotMeta, WalBatch } from '../../wal/index.js'
+import { type Summary, Tally } from '../summary.js'
+import { latestAcknowledgements } from '../wire/coalesce.js'
+
+export interface AppenderHooks {
+  /** To be delivered: everything they promise is durable. */
+  respond(responses: readonly Message[]): void
+  /** A snapshot of the leader is durable: replaces the state machine's contents. */
+  restore(snapshot: Snapshot): Promise<void>
+  /** This peer's own snapshot counts from now on, or a newer one came before it. */
+  marked(meta: SnapshotMeta, outcome: 'counts' | 'stale'): void
+  /** A write ended: what was delivered leads to more, and the next write may begin. */
+  turn(): void
+  /** Something was delivered that needed no write. */
+  wake(): void
+  failed(error: unknown): void
+}
+
+interface Append {
+  readonly type: 'append'
+  readonly message: Message
+}
+
+type Job =
+  | Append
+  | { readonly type: 'mark'; readonly meta: SnapshotMeta }
+  /** What is known to be committed is to outlive a crash. */
+  | { readonly type: 'commit'; readonly done: Deferred<void> }
+
+/**
+ * The log writer: at most one write under way, and the next one takes everything that queued meanwhile (group commit
+ * without a timer). Entries reach the core's memory, and promises leave, only behind the sync (thesis §3.8).
+ */
+export class Appender {
+  readonly #disk: RaftDisk
+  readonly #storage: MemoryStorage
+  readonly #clock: Clock
+  readonly #hooks: AppenderHooks
+  readonly #fsyncSeconds = new Tally()
+  #queue: Job[] = []
+  /** Resolves with the next push. */
+  #pushed = deferred()
+  #busy = false
+  #running: Promise<void> | undefined
+  #stopped = false
+  #failed = false
+  #writingSinceMs: number | undefined
+  /** The newest that was asked for; ahead of the disk only in its commit index, which a restart finds again. */
+  #hardState: HardState
+  #durable: HardState
+
+  constructor(disk: RaftDisk, storage: MemoryStorage, hardState: HardState, clock: Clock, hooks: AppenderHooks) {
+    this.#disk = disk
+    this.#storage = storage
+    this.#clock = clock
+    this.#hooks = hooks
+    this.#hardState = hardState
+    this.#durable = hardState
+  }
+
+  /** Of each write with its sync, from when it was asked for. */
+  get fsyncSeconds(): Summary {
+    return this.#fsyncSeconds.summary
+  }
+
+  get queued(): number {
+    return this.#queue.length
+  }
+
+  push(message: Message): void {
+    this.#queue.push({ type: 'append', message })
+    this.#pushed.resolve()
+  }
+
+  /** Marks this peer's own snapshot in the log, unless a newer one was installed meanwhile. */
+  mark(meta: SnapshotMeta): void {
+    this.#queue.push({ type: 'mark', meta })
+    this.kick()
+  }
+
+  /**
+   * Resolves once the present commit index is durable, and never where the disk fails. A configuration counts when it is known to be
+   * committed: who alone is left of two voters, and has forgotten that, waits for the other one's vote for ever.
+   */
+  committed(): Promise<void> {
+    const done = deferred()
+    if (this.#stopped) return Promise.resolve()
+    this.#queue.push({ type: 'commit', done })
+    this.kick()
+    return done.promise
+  }
+
+  /** Since when the write under way is; undefined while there is none. */
+  get writingSinceMs(): number | undefined {
+    return this.#writingSinceMs
+  }
+
+  /** Starts on what is queued, if no write is under way. What needs no write is done before this returns. */
+  kick(): void {
+    if (this.#busy || this.#stopped || this.#queue.length === 0) return
+    this.#busy = true
+    this.#running = this.#run().then(
+      (outcome) => {
+        this.#busy = false
+        if (outcome === 'written') this.#hooks.turn()
+        this.kick()
+      },
+      (error: unknown) => {
+        this.#stopped = true
+        this.#failed = true
+        this.#hooks.failed(error)
+      },
+    )
+  }
+
+  /** Waits for the write under way; what is queued behind it stays undone and promised nothing. */
+  async stop(): Promise<void> {
+    this.#stopped = true
+    await this.#running
+    const left = this.#queue.splice(0)
+    if (!this.#failed && this.#hardState.commit > this.#durable.commit) await this.#disk.append([{ hardState: this.#hardState }])
+    if (!this.#failed) settle(left)
+  }
+
+  async #run(): Promise<'written' | 'nothing-to-write'> {
+    const jobs = this.#take()
+    const batches = this.#plan(jobs)
+    if (batches.length > 0) await this.#write(batches)
+    settle(jobs)
+    if (batches.length > 0 && this.#stopped) return 'written' // the runner is gone: nobody is told, nothing was promised
+    const promises: Message[] = []
+    const deliver = (): void => this.#hooks.respond(latestAcknowledgements(promises.splice(0)))
+    for (const job of jobs) {
+      if (job.type === 'commit') continue
+      if (job.type === 'append' && job.message.snapshot === null) {
+        this.#remember(job.message)
+        for (const promise of job.message.responses) promises.push(promise)
+        continue
+      }
+      deliver()
+      if (job.type === 'mark') this.#finishMark(job.meta)
+      else await this.#finishInstall(job.message, job.message.snapshot as Snapshot)
+    }
+    deliver()
+    if (batches.length > 0) return 'written'
+    this.#hooks.wake()
+    return 'nothing-to-write'
+  }
+
+  async #write(batches: readonly WalBatch[]): Promise<void> {
+    if (batches.length === 0) return
+    const askedAtMs = this.#clock.now()
+    this.#writingSinceMs = askedAtMs
+    try {
+      await this.#disk.append(batches)
+    } finally {
+      this.#writingSinceMs = undefined
+    }
+    this.#fsyncSeconds.add((this.#clock.now() - askedAtMs) / 1_000)
+    // What was written: a later word may have said no more than how much is committed.
+    this.#durable = batches.at(-1)?.hardState ?? this.#durable
+  }
+
+  /** Everything queued, but nothing behind an install: the state machine must be replaced first. */
+  #take(): readonly Job[] {
+    const install = this.#queue.findIndex((job) => job.type === 'append' && job.message.snapshot !== null)
+    return this.#queue.splice(0, install < 0 ? this.#queue.length : install + 1)
+  }
+
+  /** What must be written. A commit index alone is not: it rides with the next batch (thesis §3.8: it may be lost). */
+  #plan(jobs: readonly Job[]): readonly WalBatch[] {
+    const batches: WalBatch[] = []
+    for (const job of jobs) {
+      if (job.type === 'commit') {
+        if (this.#hardState.commit > (batches.at(-1)?.hardState ?? this.#durable).commit)
+          batches.push({ hardState: this.#hardState })
+        continue
+      }
+      if (job.type === 'mark') {
+        if (job.meta.index <= this.#disk.snapshotIndex) continue
+        batches.push({ snapshot: { kind: 'taken', ...job.meta }, hardState: this.#hardState })
+        continue
+      }
+      const { term, vote, commit, entries, snapshot } = job.message
+      if (term > 0) this.#hardState = { term, vote, commit: Math.max(commit, this.#hardState.commit) }
+      const { term: oldTerm, vote: oldVote } = batches.at(-1)?.hardState ?? this.#durable
+      const isVote = this.#hardState.term !== oldTerm || this.#hardState.vote !== oldVote
+      if (!isVote && entries.length === 0 && snapshot === null) continue
+      batches.push({
+        hardState: this.#hardState,
+        ...(entries.length > 0 && { entries }),
+        ...(snapshot !== null && {
+          snapshot: { kind: 'installed', index: snapshot.index, term: snapshot.term, confState: snapshot.confState },
+        }),
+      })
+    }
+    return batches
+  }
+
+  async #finishInstall(message: Message, snapshot: Snapshot): Promise<void> {
+    assert(this.#disk.snapshotIndex === snapshot.index, 'an installed snapshot is marked in the log')
+    const written = await this.#voteDuring(this.#hooks.restore(snapshot))
+    if (this.#stopped) return
+    this.#storage.applySnapshot(snapshot)
+    const all = [message, ...written]
+    for (const each of all) this.#remember(each)
+    await this.#disk.release()
+    this.#hooks.respond(latestAcknowledgements(all.flatMap(({ responses }) => responses)))
+  }
+
+  /** What can be written behind an install that is under way. Marks and commit indexes can wait. */
+  #takeAppends(): readonly Append[] {
+    const next = this.#queue.findIndex((job) => job.type === 'append' && job.message.snapshot !== null)
+    const ready = next < 0 ? this.#queue : this.#queue.slice(0, next)
+    this.#queue = [...ready.filter(({ type }) => type !== 'append'), ...this.#queue.slice(ready.length)]
+    return ready.filter((job) => job.type === 'append')
+  }
+
+  /**
+   * Writes on and gives votes while a large state is restored: the others may need this one to elect a leader. Everything else that was
+   * promised waits until the work is done; resolves then with what was written.
+   */
+  async #voteDuring(work: Promise<void>): Promise<readonly Message[]> {
+    const written: Message[] = []
+    let isOver = false
+    const over = work.finally(() => {
+      isOver = true
+    })
+    over.catch(() => undefined) // thrown below
+    try {
+      while (!isOver && !this.#stopped) {
+        const appends = this.#takeAppends()
+        if (appends.length === 0) {
+          this.#pushed = deferred()
+          await Promise.race([over, this.#pushed.promise])
+          continue
+        }
+        await this.#write(this.#plan(appends))
+        const messages = appends.map(({ message }) => message)
+        written.push(...messages.map((message) => ({ ...message, responses: message.responses.filter((each) => !isVote(each)) })))
+        if (!this.#stopped) this.#hooks.respond(messages.flatMap(({ responses }) => responses.filter(isVote)))
+        this.#hooks.wake()
+      }
+    } finally {
+      // Whatever the disk says, nobody writes into the host's machine any more when this is over.
+      await over.catch(() => undefined)
+    }
+    await over
+    return written
+  }
+
+  #remember({ term, vote, commit, entries }: Message): void {
+    if (term > 0) this.#storage.setHardState({ term, vote, commit })
+    if (entries.length > 0) this.#storage.append(entries)
+  }
+
+  #finishMark(meta: SnapshotMeta): void {
+    const counts = meta.index === this.#disk.snapshotIndex && meta.index > this.#storage.snapshot().index
+    this.#hooks.marked(meta, counts ? 'counts' : 'stale')
+  }
+}
+
+function isVote({ type }: Message): boolean {
+  return type === 'MsgVoteResp' || type === 'MsgPreVoteResp'
+}
+
+function settle(jobs: readonly Job[]): void {
+  for (const job of jobs) if (job.type === 'commit') job.done.resolve()
+}

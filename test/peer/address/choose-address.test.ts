@@ -1,0 +1,65 @@
+import t from 'tap'
+import type { InterfaceAddress } from '../../../lib/overlay/transport/index.js'
+import { AddressCore, findAddress, findingByRoute } from '../../../lib/peer/address/choose-address.js'
+
+const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: true }
+const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
+const bridge = v4('172.17.0.1')
+const bound = '0.0.0.0:7946'
+const told = '10.0.0.1:7946'
+const others = ['10.0.0.7:7946']
+
+t.test('an address stands while the machine has it, whatever else comes', async (t) => {
+  t.same(findAddress(told, told, bound, [lo, v4('10.0.9.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
+})
+
+t.test('an address that was gone for a while is the one to be found at again', async (t) => {
+  const standIn = '203.0.113.9:7946'
+  t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
+  t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: standIn })
+})
+
+t.test('once it is gone, the next one is that from which the other managers are reached', async (t) => {
+  const now = [lo, bridge, v4('10.0.0.2')]
+  t.same(findAddress(told, told, bound, now, [...others, '127.0.0.1:1', 'a.example:7946', '']), {
+    state: 'asks-routes',
+    to: ['10.0.0.7'],
+  })
+  t.same(findingByRoute([undefined, '10.0.0.2'], bound, now), { state: 'found', address: '10.0.0.2:7946' })
+  t.same(findingByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a bridge to own containers is none')
+  t.same(findingByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
+  t.same(findAddress(told, told, bound, now.slice(2), []), { state: 'found', address: '10.0.0.2:7946' }, 'nobody else is there')
+})
+
+t.test('a machine without an address has none, and one that only ever had loopback keeps that', async (t) => {
+  t.same(findAddress(told, told, bound, [lo, v4('169.254.3.4')], others), { state: 'nowhere' })
+  t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo], []), { state: 'found', address: '127.0.0.1:7946' })
+  t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo, v4('10.0.0.1')], []), { state: 'found', address: told })
+})
+
+t.test('a new address is believed when it is seen twice in a row', async (t) => {
+  const core = new AddressCore('a:1')
+  for (const [atMs, address] of ['a:1', 'b:1', 'a:1', 'b:1', undefined, 'b:1'].entries())
+    t.equal(core.look(atMs, address), undefined, `${atMs}`)
+  t.same(core.look(6, 'b:1'), { type: 'moved', address: 'b:1' })
+  t.equal(core.told, 'b:1')
+  t.equal(core.look(7, 'b:1'), undefined)
+})
+
+t.test('an address that comes and goes moves the peer at most every half minute', async (t) => {
+  const core = new AddressCore('a:1')
+  const moves: number[] = []
+  for (let second = 0; second < 120; second++) {
+    const address = second % 10 < 5 ? 'b:1' : 'a:1'
+    if (core.look(second * 1000, address)?.type === 'moved') moves.push(second)
+  }
+  t.ok(moves.length > 1 && moves.length <= 4, moves.join())
+  t.ok(moves.every((second, at) => at === 0 || second - (moves[at - 1] as number) >= 30))
+})
+
+t.test('that there is no address is said once, until there is one again', async (t) => {
+  const core = new AddressCore('a:1')
+  const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.look(0, each)?.type)
+  t.same(said, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
+  t.equal(core.told, 'a:1', 'the old one is kept')
+})

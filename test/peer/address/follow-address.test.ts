@@ -1,0 +1,74 @@
+import t from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { type AddressWorld, followAddress } from '../../../lib/peer/address/follow-address.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+/** A machine with one address, among managers. */
+function world(more: Partial<AddressWorld> = {}) {
+  const clock = new ManualClock()
+  const stopping = new AbortController()
+  const [told, warned]: [string[], string[]] = [[], []]
+  const machine = { address: '10.0.0.1' as string | undefined }
+  followAddress({
+    node: 'ma',
+    bound: '0.0.0.0:7946',
+    advertise: undefined,
+    told: '10.0.0.1:7946',
+    clock,
+    logger: { ...silentLogger, warn: (_fields, words) => void warned.push(words) },
+    signal: stopping.signal,
+    interfaces: () => {
+      const outside = machine.address === undefined ? [] : [{ address: machine.address, family: 'IPv4', internal: false }]
+      return [...outside, { address: '172.17.0.1', family: 'IPv4', internal: false }]
+    },
+    sourceTo: async (host) => (host === '10.0.0.2' ? machine.address : undefined),
+    managers: () => [
+      { node: 'ma', address: '10.0.0.1:7946' },
+      { node: 'mb', address: '10.0.0.2:7946' },
+    ],
+    moved: async (address) => void told.push(address),
+    ...more,
+  })
+  const pass = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 1_000) {
+      clock.advance(1_000)
+      for (let turn = 0; turn < 3; turn++) await new Promise((resolve) => setImmediate(resolve))
+    }
+  }
+  return { clock, stopping, machine, told, warned, pass }
+}
+
+t.test('a running peer whose machine gets another address tells it within seconds, once', async (t) => {
+  const { machine, told, warned, pass } = world()
+  await pass(10_000)
+  t.same(told, [])
+  machine.address = '10.0.0.9'
+  await pass(5_000)
+  t.same(told, ['10.0.0.9:7946'])
+  await pass(60_000)
+  t.same([told.length, warned.length], [1, 0])
+})
+
+t.test('a while without an address changes nothing and is warned of once; a peer that stops looks no more', async (t) => {
+  const { clock, stopping, machine, told, warned, pass } = world()
+  machine.address = undefined
+  await pass(60_000)
+  t.same([told.length, warned.length], [0, 1])
+  machine.address = '10.0.0.9'
+  await pass(5_000)
+  t.same(told, ['10.0.0.9:7946'])
+  stopping.abort()
+  t.equal(clock.pending, 0)
+})
+
+t.test('a new address that could not be saved is warned of', async (t) => {
+  const { machine, warned, pass } = world({ moved: () => Promise.reject(new Error('disk full')) })
+  machine.address = '10.0.0.9'
+  await pass(5_000)
+  t.equal(warned.length, 1)
+})
+
+t.test('a peer whose address is fixed does not look', async (t) => {
+  for (const fixed of [{ advertise: 'a.example:7946' }, { bound: '10.0.0.1:7946' }, { bound: '' }])
+    t.equal(world(fixed).clock.pending, 0, JSON.stringify(fixed))
+})

@@ -1,0 +1,39 @@
+import { once } from 'node:events'
+import t from 'tap'
+import { AppEvents, guarded } from '../../lib/peer/app-events.js'
+
+t.test('a listener that throws becomes a warning of the process, with where it threw', async (t) => {
+  const events = new AppEvents()
+  events.on('leader', () => {
+    throw new Error('app bug')
+  })
+  const warned = once(process, 'warning')
+  events.tell('leader', { leader: 'a', term: 1 })
+  const [warning] = (await warned) as [Error & { detail: string }]
+  t.equal(warning.message, "a listener for 'leader' threw: app bug")
+  t.match(warning.detail, /app-code\.test/)
+})
+
+t.test('a logger that throws is warned of once, and the others get their lines', async (t) => {
+  const lines: string[] = []
+  const logger = guarded({
+    debug: () => {
+      throw new Error('disk full')
+    },
+    info(_o, msg) {
+      lines.push(msg)
+    },
+    warn() {},
+    error() {},
+  })
+  const warnings: string[] = []
+  const onWarning = ({ message }: Error): number => warnings.push(message)
+  process.on('warning', onWarning)
+  logger.debug({}, 'first')
+  logger.debug({}, 'second')
+  logger.info({}, 'third')
+  await new Promise(setImmediate)
+  process.off('warning', onWarning)
+  t.same(lines, ['third'])
+  t.same(warnings, ['the logger threw at debug "first": disk full'])
+})

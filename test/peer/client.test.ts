@@ -1,9 +1,0 @@
-import t from 'tap'
-import { connect } from '../../lib/peer/client.js'
-
-t.test('connect refuses a misspelt option, and lets pass what is undefined or of other calls', async (t) => {
-  const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
-  await t.rejects(connect('no join string', { singal: new AbortController().signal } as object), refusal)
-  for (const o of [{ singal: undefined }, { signal: undefined, deadlineMs: 1_000 }])
-    await t.rejects(connect('no join string', o as object), { code: 'ERR_SKEIN_BAD_JOIN_STRING' })
-})

@@ -1,0 +1,54 @@
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { DirGuard } from '../../../lib/peer/directory/dir-guard.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+t.test('a directory that was removed, moved or replaced under its peer is noticed, one that is used is not', async (t) => {
+  for (const [name, act, message] of [
+    ['used', (dir: string) => writeFileSync(join(dir, 'more'), 'x'), undefined],
+    ['removed', (dir: string) => rmSync(dir, { recursive: true }), /was removed/],
+    ['moved', (dir: string) => renameSync(dir, `${dir}-away`), /was removed/],
+    [
+      'replaced',
+      (dir: string) => {
+        rmSync(dir, { recursive: true })
+        mkdirSync(dir)
+      },
+      /was replaced/,
+    ],
+  ] as const) {
+    const dir = join(t.testdir(), name)
+    mkdirSync(dir)
+    const guard = (await DirGuard.open(dir)) as DirGuard
+    act(dir)
+    if (message === undefined) await guard.check()
+    else await t.rejects(guard.check(), { code: 'ERR_SKEIN_DIR_UNUSABLE', message }, name)
+    await guard.close()
+  }
+})
+
+t.test('it tells once, and leaves no timer', async (t) => {
+  const clock = new ManualClock()
+  const dir = join(t.testdir(), 'gone')
+  mkdirSync(dir)
+  const guard = (await DirGuard.open(dir)) as DirGuard
+  const told: unknown[] = []
+  guard.watch(clock, (error) => told.push(error))
+  const look = async (): Promise<void> => {
+    clock.advance(2_000)
+    // Asked after the watch has asked, and answered after it.
+    for (let asked = 0; asked < 5; asked++) await guard.check().catch(() => undefined)
+  }
+  renameSync(dir, `${dir}-away`)
+  await look()
+  renameSync(`${dir}-away`, dir)
+  await look()
+  rmSync(dir, { recursive: true })
+  await look()
+  t.same(told, [], 'it may be back in a moment')
+  while (told.length === 0) await look()
+  t.match(told, [{ code: 'ERR_SKEIN_DIR_UNUSABLE' }])
+  t.equal(clock.pending, 0)
+  await guard.close()
+})

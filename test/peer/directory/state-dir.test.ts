@@ -1,0 +1,167 @@
+import { randomUUID } from 'node:crypto'
+import {
+  chmodSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname } from 'node:path'
+import t from 'tap'
+import { createPeer } from '../../../lib/index.js'
+import { hasMemory, removeControlFile, writeControlFile } from '../../../lib/peer/directory/control-file-location.js'
+import { openStateDir, readIdentity, writeIdentity } from '../../../lib/peer/directory/state-dir.js'
+
+const identity = {
+  format: 1 as const,
+  cluster: 'cluster00001',
+  node: 'node00000001',
+  name: 'm1',
+  role: 'manager' as const,
+  raftId: 42,
+  address: '127.0.0.1:1',
+  epoch: 1,
+  managers: [{ node: 'node00000001', address: '127.0.0.1:1' }],
+}
+
+t.test('an identity comes back as it was written, readable by its owner alone, with no temporary file left', async (t) => {
+  const dir = await openStateDir(`${t.testdir()}/deep/er`)
+  t.equal(await readIdentity(dir), undefined, 'none yet')
+  await writeIdentity(dir, identity)
+  t.same(await readIdentity(dir), identity)
+  t.equal(statSync(`${dir.path}/identity.json`).mode & 0o777, 0o600)
+  t.same(readdirSync(dir.path), ['identity.json'])
+})
+
+t.test('an identity that cannot be understood is refused, naming the file and the remedy', async (t) => {
+  const dir = await openStateDir(t.testdir())
+  for (const text of ['', '{', '{}', '{"format":2}', JSON.stringify({ ...identity, role: 'king' })]) {
+    writeFileSync(`${dir.path}/identity.json`, text)
+    await t.rejects(readIdentity(dir), { code: 'ERR_SKEIN_CORRUPT', message: /identity\.json.*restore it from a backup/ }, text)
+  }
+})
+
+t.test('the control file is for its owner alone, and goes at the stop', async (t) => {
+  const dir = await openStateDir(t.testdir())
+  await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk')
+  t.same(JSON.parse(readFileSync(`${dir.path}/control.json`, 'utf8')), { url: 'skein://x@127.0.0.1:1' })
+  t.equal(statSync(`${dir.path}/control.json`).mode & 0o777, 0o600)
+  await removeControlFile(dir)
+  await removeControlFile(dir)
+  t.same(readdirSync(dir.path), [])
+})
+
+t.test('a control file that others could read is made anew, not written into', async (t) => {
+  const dir = await openStateDir(t.testdir({ 'control.json': 'left by a crash' }))
+  chmodSync(`${dir.path}/control.json`, 0o644)
+  await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk')
+  t.equal(statSync(`${dir.path}/control.json`).mode & 0o777, 0o600)
+})
+
+t.test('where the disk is not to show it, the control file lies in memory', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+  const dir = await openStateDir(t.testdir())
+  const file = `${dir.path}/control.json`
+  await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'memory')
+  const first = dirname(readlinkSync(file))
+  t.same(JSON.parse(readFileSync(file, 'utf8')), { url: 'skein://x@127.0.0.1:1' }, 'read as ever')
+  t.same([statSync(first).mode & 0o777, statSync(file).mode & 0o777], [0o700, 0o600])
+  await writeControlFile(dir, 'skein://y@127.0.0.1:1', 'memory')
+  t.notOk(existsSync(first), 'what was there, also before a crash, is gone')
+  const second = dirname(readlinkSync(file))
+  await removeControlFile(dir)
+  t.notOk(existsSync(second))
+  t.same(readdirSync(dir.path), [])
+  const elsewhere = t.testdir({ kept: { 'control.json': '' } })
+  symlinkSync(`${elsewhere}/kept/control.json`, file)
+  await removeControlFile(dir)
+  t.ok(existsSync(`${elsewhere}/kept/control.json`), 'a link that leads elsewhere is not followed')
+})
+
+t.test('a copy of a directory leaves the original its control file', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+  const path = t.testdir()
+  const [original, copy] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/copy`)]
+  const [file, copied] = [`${original.path}/control.json`, `${copy.path}/control.json`]
+  await writeControlFile(original, 'skein://x@127.0.0.1:1', 'memory')
+  symlinkSync(readlinkSync(file), copied)
+  await removeControlFile(copy)
+  t.ok(existsSync(file), 'after skein lock or unlock of the copy')
+  t.same(readdirSync(copy.path), [])
+  symlinkSync(readlinkSync(file), copied)
+  await writeControlFile(copy, 'skein://y@127.0.0.1:1', 'memory')
+  t.match(readFileSync(file, 'utf8'), 'skein://x@', 'after a start of the copy')
+  t.match(readFileSync(copied, 'utf8'), 'skein://y@')
+  for (const dir of [original, copy]) await removeControlFile(dir)
+})
+
+t.test('no key stays in memory where its peer’s directory became another', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+  const path = t.testdir()
+  const [original, restored] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/restored`)]
+  const url = 'skein://x@127.0.0.1:1'
+  const write = async (): Promise<string> => {
+    await writeControlFile(original, url, 'memory')
+    const file = readlinkSync(`${original.path}/control.json`)
+    unlinkSync(`${original.path}/control.json`)
+    return file
+  }
+  const stopped = await write()
+  symlinkSync(stopped, `${restored.path}/control.json`)
+  await removeControlFile(restored, url)
+  t.notOk(existsSync(dirname(stopped)), 'when that stops')
+  const [ended, fresh] = [dirname(await write()), dirname(await write())]
+  const before = Date.now() / 1_000 - 13 * 3_600
+  utimesSync(ended, before, before)
+  await writeControlFile(restored, url, 'memory')
+  t.same([existsSync(ended), existsSync(fresh)], [false, true], 'when it was killed, at a start after its certificate ended')
+  await removeControlFile(restored)
+  rmSync(fresh, { recursive: true })
+})
+
+t.test('the first start with a passphrase takes an open control file from the disk, before anything else', async (t) => {
+  const dir = t.testdir({ 'control.json': 'left by a peer that was killed' })
+  let isThere = true
+  const join = (): Promise<string> => {
+    isThere = existsSync(`${dir}/control.json`)
+    return Promise.reject(new Error('far enough'))
+  }
+  await t.rejects(createPeer({ dir, passphrase: 'open sesame', join }), { message: /far enough/ })
+  t.notOk(isThere)
+})
+
+t.test('where no link can be made, nothing stays in memory', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+  const dir = await openStateDir(t.testdir({ 'control.json': { in: 'the way' } }))
+  const url = `skein://${randomUUID()}@127.0.0.1:1`
+  await t.rejects(writeControlFile(dir, url, 'memory'), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
+  const files = readdirSync('/dev/shm').map((name) => `/dev/shm/${name}/control.json`)
+  t.same(
+    files.filter((file) => existsSync(file) && readFileSync(file, 'utf8').includes(url)),
+    [],
+  )
+})
+
+t.test('a directory that cannot be made is refused with its name', async (t) => {
+  const file = `${t.testdir({ file: '' })}/file`
+  await t.rejects(openStateDir(`${file}/under`), { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: `${file}/under` } })
+})
+
+t.test(
+  'a place where nothing can be made is refused, not tried for ever',
+  { skip: process.platform !== 'linux' && 'no /proc' },
+  async (t) => {
+    for (const dir of ['/proc/nothing', '/proc/nothing/deep/er'])
+      await t.rejects(openStateDir(dir), { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir } })
+  },
+)
+
+t.test('a file that cannot be read or written is refused with the directory, not with an error of the system', async (t) => {
+  const dir = await openStateDir(t.testdir({ 'identity.json': { in: 'the way' }, 'control.json': { in: 'the way' } }))
+  const refused = { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: dir.path } }
+  await t.rejects(readIdentity(dir), refused)
+  await t.rejects(writeIdentity(dir, identity), refused)
+  await t.rejects(writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk'), refused)
+})

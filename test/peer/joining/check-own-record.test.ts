@@ -1,0 +1,35 @@
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { seededRandom } from '../../../lib/base/random.js'
+import type { LinkPool } from '../../../lib/overlay/transport/index.js'
+import { ownRecordGone } from '../../../lib/peer/joining/check-own-record.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+t.test('a manager that waits for its leader believes of managers alone that its record is gone', async (t) => {
+  const clock = new ManualClock()
+  const roles = new Map([['ma', 'worker']])
+  const asked: string[] = []
+  const gone = ownRecordGone({
+    node: 'me',
+    clock,
+    random: seededRandom(1),
+    signal: new AbortController().signal,
+    pool: {
+      get links() {
+        return [...roles].map(([node, role]) => ({ identity: { node, role } }))
+      },
+    } as unknown as LinkPool,
+    forward: async (manager) => {
+      asked.push(manager)
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'there is no such node', { kind: 'node', ref: 'me' })
+    },
+    known: () => undefined,
+  })
+  clock.advance(5_000)
+  await new Promise((resolve) => setImmediate(resolve))
+  t.same(asked, [], 'one was a manager')
+  roles.set('mb', 'manager')
+  clock.advance(5_000)
+  t.match(await gone, { code: 'ERR_SKEIN_NOT_FOUND', message: /has no record of it/ })
+  t.same(asked, ['mb'])
+})

@@ -1,0 +1,148 @@
+import t from 'tap'
+import type { ManagerAddress } from '../../../lib/api/session.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import type { LinkPool } from '../../../lib/overlay/transport/index.js'
+import { Seeds } from '../../../lib/peer/client/seeds.js'
+import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+/** A keeper with one name in its join string (none without names), and who answers where; a worker's, unless it is told who leads. */
+function world(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
+  const clock = new ManualClock()
+  const here = new Map<string, { readonly node: string; readonly role: 'manager' | 'worker' }>()
+  const linked = new Set<string>()
+  /** Who is linked as a worker, and names these. */
+  const demoted = new Map<string, readonly string[]>()
+  const dialled: string[] = []
+  const refusals: string[] = []
+  let managers: readonly ManagerAddress[] = [{ node: 'ma', address: '10.0.0.1:7946' }]
+  const pool = {
+    link: (node: string) => {
+      const role = demoted.has(node) ? 'worker' : 'manager'
+      return linked.has(node) ? { identity: { role }, call: async () => demoted.get(node) } : undefined
+    },
+    dial: async (address: string) => {
+      dialled.push(address)
+      const identity = here.get(address)
+      if (identity?.node === 'strict') throw new SkeinError('ERR_SKEIN_REMOVED', 'it was removed', { node: 'me' })
+      if (identity === undefined) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address })
+      return { identity }
+    },
+  } as unknown as LinkPool
+  const keeper = new SeedKeeper({
+    node: 'me',
+    refused: ({ code }) => refusals.push(code),
+    seeds: names && new Seeds(['managers.example:7946'], async () => [...names], clock),
+    pool,
+    clock,
+    manager: () => manager,
+    managers: () => managers,
+    heard: (news) => {
+      managers = news
+    },
+  })
+  /** Time passes, and what it set going comes to its end. */
+  const pass = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 500) {
+      clock.advance(500)
+      for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
+    }
+  }
+  return { keeper, clock, here, linked, refusals, demoted, dialled, pass, managers: () => managers }
+}
+
+t.test('a worker that lost every manager it knew finds them where the name of its join string leads now', async (t) => {
+  const names = ['10.0.0.1']
+  const { keeper, here, linked, dialled, pass, managers } = world(names)
+  linked.add('ma')
+  keeper.start()
+  await pass(60_000)
+  t.same(dialled, [], 'while it has a manager it asks nobody')
+  linked.delete('ma')
+  await pass(16_000)
+  t.same(dialled, ['10.0.0.1:7946'], 'nobody is there any more')
+  names.splice(0, 1, '10.0.0.8', '10.0.0.9')
+  here.set('10.0.0.8:7946', { node: 'wb', role: 'worker' }).set('10.0.0.9:7946', { node: 'ma', role: 'manager' })
+  await pass(31_000)
+  t.same(managers(), [{ node: 'ma', address: '10.0.0.9:7946' }], 'the manager, and not the worker that answered first')
+  keeper.stop()
+})
+
+t.test('a worker whose only manager was demoted meanwhile asks that one, and its join string if it has one', async (t) => {
+  const moved = { node: 'mb', address: '10.0.0.2:7946' }
+  for (const names of [undefined, ['10.0.0.1', '10.0.0.2']]) {
+    const { keeper, here, linked, demoted, dialled, pass, managers } = world(names)
+    linked.add('ma')
+    demoted.set('ma', names === undefined ? [moved.address] : [])
+    here.set(moved.address, { node: moved.node, role: 'manager' })
+    keeper.start()
+    await pass(4_000)
+    t.same(dialled, [moved.address])
+    t.same(managers().at(-1), moved)
+    keeper.stop()
+  }
+})
+
+t.test('once it has one it looks no further, and when it is stopped it looks no more', async (t) => {
+  const names = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
+  const { keeper, clock, here, linked, dialled, pass, managers } = world(names)
+  here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
+  const set = here.get.bind(here)
+  here.get = (address) => {
+    const found = set(address)
+    if (found !== undefined) linked.add(found.node) // as the pool does that made this link
+    return found
+  }
+  keeper.start()
+  await pass(4_000)
+  t.same(dialled, ['10.0.0.1:7946', '10.0.0.2:7946'])
+  t.same(
+    managers().map(({ node }) => node),
+    ['ma', 'mb'],
+  )
+  linked.clear()
+  keeper.stop()
+  await pass(60_000)
+  t.equal(dialled.length, 2)
+  t.equal(clock.pending, 0)
+})
+
+t.test(
+  'a manager without a leader dials whom its join string names, and leaves links that stand alone; with one it asks nobody',
+  async (t) => {
+    let leader: string | undefined
+    const { keeper, here, linked, dialled, pass, managers } = world(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
+      leaderNode: () => leader,
+    })
+    const known = managers()
+    linked.add('ma')
+    here.set('10.0.0.8:7946', { node: 'mb', role: 'manager' }).set('10.0.0.9:7946', { node: 'mc', role: 'manager' })
+    keeper.start()
+    await pass(4_000)
+    t.same(dialled, ['10.0.0.8:7946', '10.0.0.9:7946'], 'one of them is not enough to elect')
+    t.equal(managers(), known, 'where managers are its own records say')
+    leader = 'mb'
+    await pass(60_000)
+    t.equal(dialled.length, 2)
+    keeper.stop()
+  },
+)
+
+t.test('a manager that is known by a name is found at its address once, and its link left alone', async (t) => {
+  const { keeper, here, linked, dialled, pass } = world(['10.0.0.8'], { leaderNode: () => undefined })
+  here.set('10.0.0.8:7946', { node: 'ma', role: 'manager' })
+  linked.add('ma')
+  keeper.start()
+  await pass(60_000)
+  keeper.stop()
+  t.same(dialled, ['10.0.0.8:7946'])
+})
+
+t.test('a node that was removed meanwhile hears it from whoever is a manager now', async (t) => {
+  const { keeper, here, pass, refusals } = world(['10.0.0.8'])
+  here.set('10.0.0.8:7946', { node: 'strict', role: 'manager' })
+  keeper.start()
+  await pass(4_000)
+  keeper.stop()
+  t.same(refusals, ['ERR_SKEIN_REMOVED'])
+})

@@ -1,0 +1,145 @@
+import t from 'tap'
+import { deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
+import { Standing } from '../../../lib/peer/joining/startup-watch.js'
+import { fakeClock } from '../../cli/fake-world.js'
+
+function standing() {
+  const clock = fakeClock()
+  const words: string[] = []
+  const stop = new AbortController()
+  const logger = { ...silentLogger, warn: (_: object, msg: string) => void words.push(msg) }
+  const managers = ['m1', 'm2', 'm3'].map((node) => ({ node, address: `${node}:1` }))
+  const state = { runningSinceMs: undefined as number | undefined, isManager: false }
+  const [runningSinceMs, isManager] = [() => state.runningSinceMs, () => state.isManager]
+  const stopping = stop.signal
+  const subject = new Standing({ node: 'me', clock, logger, stopping, runningSinceMs, isManager, managers: () => managers })
+  let tell: (event: LinkEvent) => void = () => undefined
+  const pool: Pick<LinkPool, 'observe'> = {
+    observe: (observer) => {
+      tell = observer
+      return () => undefined
+    },
+  }
+  subject.watch(pool as LinkPool)
+  const missed = (error: SkeinError, node = 'm2'): void =>
+    tell({ type: 'missed', node, address: 'a:1', evidence: 'closed', error } as LinkEvent)
+  const linked = (node: string): void => tell({ type: 'up', node } as LinkEvent)
+  return { subject, clock, words, stop, missed, linked, state }
+}
+
+const removed = (node: string) => new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed`, { node })
+
+t.test('who waits says every now and then for what, and what stands in the way; then it is quiet', async (t) => {
+  const { subject, clock, words, missed } = standing()
+  const done = deferred()
+  const waited = subject.waitFor('a leader is known', done.promise)
+  clock.advance(4_000)
+  t.same(words, [], 'an election is no news')
+  clock.advance(1_000)
+  missed(new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1: connection refused', { address: 'a:1' }))
+  clock.advance(30_000)
+  t.same(words, ['still waiting: a leader is known', 'still waiting: a leader is known; a:1: connection refused'])
+  done.resolve()
+  await waited
+  t.equal(clock.waiting(), 0)
+})
+
+t.test('a manager’s word that this node was removed ends the wait; that another one was removed does not', async (t) => {
+  const { subject, missed } = standing()
+  const waited = subject.waitFor('a leader is known', deferred().promise)
+  missed(removed('m2'))
+  missed(removed('me'))
+  await t.rejects(waited, { code: 'ERR_SKEIN_REMOVED', detail: { node: 'me' } })
+  t.match(await subject.over, { code: 'ERR_SKEIN_REMOVED' })
+})
+
+t.test('a manager’s word that another process runs as this node ends the wait', async (t) => {
+  const { subject, missed } = standing()
+  const waited = subject.waitFor('a leader is known', deferred().promise)
+  missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
+  await t.rejects(waited, { code: 'ERR_SKEIN_ALREADY_EXISTS' })
+})
+
+t.test(
+  'of two processes of one node a manager ends when it is refused, and a worker that is new; one that runs goes on: the other may have a stolen key',
+  async (t) => {
+    const ends = [
+      { isManager: true, ranMs: 3_600_000, code: 'ERR_SKEIN_ALREADY_EXISTS' },
+      { isManager: false, ranMs: 10_000, code: 'ERR_SKEIN_ALREADY_EXISTS' },
+      { isManager: false, ranMs: 60_000, code: 'ERR_SKEIN_REMOVED' },
+    ]
+    for (const { isManager, ranMs, code } of ends) {
+      const { subject, clock, missed, state } = standing()
+      Object.assign(state, { runningSinceMs: clock.now(), isManager })
+      clock.advance(ranMs)
+      missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
+      missed(removed('me'))
+      t.match(await subject.over, { code })
+    }
+  },
+)
+
+t.test('the wait ends when most managers know no root of its certificate; one of them may have been away itself', async (t) => {
+  const { subject, missed, linked } = standing()
+  let isOver = false
+  const waited = subject.waitFor('a session with the leader', deferred().promise).finally(() => {
+    isOver = true
+  })
+  const unknown = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no root', { reason: 'unknown-root' })
+  for (const node of ['m2', 'm2', 'w1', 'w2']) missed(unknown, node)
+  linked('m2')
+  missed(unknown, 'm3')
+  await new Promise((resolve) => setImmediate(resolve))
+  t.notOk(isOver, 'one manager, and workers')
+  missed(unknown, 'm1')
+  await t.rejects(waited, { code: 'ERR_SKEIN_BAD_CERTIFICATE' })
+})
+
+t.test('a peer that runs is not ended by ends that know no root of its certificate: they proved nothing', async (t) => {
+  const { subject, clock, missed, state, stop } = standing()
+  state.runningSinceMs = clock.now()
+  const promoted = subject.waitFor('a leader is known', deferred().promise)
+  let isOver = false
+  void subject.over.then(() => {
+    isOver = true
+  })
+  const unknown = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no root', { reason: 'unknown-root' })
+  for (const node of ['m1', 'm2', 'm3']) missed(unknown, node)
+  await new Promise((resolve) => setImmediate(resolve))
+  t.notOk(isOver)
+  stop.abort()
+  await t.rejects(promoted, { code: 'ERR_SKEIN_STOPPED' })
+})
+
+t.test('stopped, a wait ends with why this peer failed, if it did', async (t) => {
+  const quiet = standing()
+  const waited = quiet.subject.waitFor('a leader is known', deferred().promise)
+  quiet.stop.abort()
+  await t.rejects(waited, { code: 'ERR_SKEIN_STOPPED' })
+  const failing = standing()
+  const failed = failing.subject.waitFor('a leader is known', deferred().promise)
+  failing.subject.fail(removed('me'))
+  failing.stop.abort()
+  await t.rejects(failed, { code: 'ERR_SKEIN_REMOVED' })
+  await t.rejects(failing.subject.waitFor('more', deferred().promise), { code: 'ERR_SKEIN_REMOVED' }, 'and every later one')
+})
+
+t.test('a key that is only not known yet alarms nobody; that it stays so is said with the remedy', async (t) => {
+  const { subject, clock, words, missed } = standing()
+  const done = deferred()
+  const waited = subject.waitFor('a leader is known', done.promise)
+  const refused = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })
+  for (let second = 0; second < 36; second++) {
+    missed(refused)
+    clock.advance(1_000)
+  }
+  t.same(words, [
+    'still waiting: a leader is known; the managers have not heard of this node’s key yet',
+    'still waiting: a leader is known; join again with an empty directory',
+  ])
+  done.resolve()
+  await waited
+})

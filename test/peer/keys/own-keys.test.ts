@@ -1,0 +1,108 @@
+import { mkdirSync, rmdirSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import type { RenewAnswer } from '../../../lib/api/join.js'
+import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
+import { KeyStore, makeKeyPair, type OwnCertificate } from '../../../lib/security/index.js'
+import { TestAuthority } from '../../../lib/testing/test-authority.js'
+import { SetClock } from '../../base/set-clock.js'
+
+const authority = await TestAuthority.make()
+
+function answerOf(certificate: Uint8Array, version: number): RenewAnswer {
+  const { trust } = authority
+  return { certificate, trust, role: 'worker', raftId: undefined, dataKey: undefined, was: 'worker', version }
+}
+
+/** Keys of a worker whose directory takes nothing until `clear`. */
+async function blocked(t: Test) {
+  const dir = t.testdir()
+  const clock = new SetClock({ wallStartMs: Date.now() })
+  const { trust } = authority
+  const stored = { keys: await makeKeyPair(), certificate: undefined, trust, dataKey: undefined, founding: undefined }
+  const own = new OwnKeys(stored, new KeyStore(dir), clock)
+  await own.save()
+  own.start()
+  const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
+  const inTheWay = join(dir, 'keys.json.tmp')
+  mkdirSync(inTheWay)
+  const answer = answerOf(certificate, 1)
+  let shown = 0
+  const onShown = (): void => {
+    shown++
+  }
+  await t.rejects(own.certified(keys, answer, onShown), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
+  const onDisk = async (): Promise<boolean> => {
+    const found = (await new KeyStore(dir).read(undefined))?.certificate
+    return found !== undefined && Buffer.compare(found, certificate) === 0
+  }
+  return { own, clock, onDisk, clear: () => rmdirSync(inTheWay), timesShown: () => shown }
+}
+
+t.test('keys that could not be saved are saved as soon as there is room', async (t) => {
+  const { own, clock, onDisk, clear, timesShown } = await blocked(t)
+  t.notOk(await onDisk())
+  t.ok(own.isHeldBack)
+  t.same([own.credentials.certificate, timesShown()], [undefined, 0], 'and shown to nobody before')
+  clear()
+  while (!(await onDisk())) {
+    clock.advance(1_000)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  await own.stop()
+  t.notOk(own.isHeldBack)
+  t.equal(own.credentials.role, 'worker')
+  t.equal(timesShown(), 1)
+})
+
+t.test('... at the latest when the peer stops', async (t) => {
+  const { own, onDisk, clear } = await blocked(t)
+  clear()
+  await own.stop()
+  t.ok(await onDisk())
+})
+
+t.test('a worker refuses who was removed, and says what helps', async (t) => {
+  const stored = {
+    keys: await makeKeyPair(),
+    certificate: undefined,
+    trust: authority.trust,
+    dataKey: undefined,
+    founding: undefined,
+  }
+  const own = new OwnKeys({ ...stored, removed: ['gone'] }, undefined, new SetClock({ wallStartMs: 0 }))
+  t.match(own.admit('gone'), { code: 'ERR_SKEIN_REMOVED', message: /removed .*; join again with an empty directory/ })
+  t.equal(own.admit('other'), undefined)
+})
+
+t.test('an answer that was long on its way takes back no later news of roots', async (t) => {
+  const { trust } = authority
+  const own = new OwnKeys(
+    { keys: await makeKeyPair(), certificate: undefined, trust, dataKey: undefined, founding: undefined },
+    undefined,
+    new SetClock({ wallStartMs: Date.now() }),
+  )
+  const later = { ...trust, crosses: [new Uint8Array(3)] }
+  t.ok(own.learn({ trust: later, removed: [], demoted: [], called: [], keyring: undefined, version: 11 }))
+  const { certificate, keys } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
+  const answer = answerOf(certificate, 10)
+  await own.certified(keys, answer)
+  t.same(own.credentials.state.trust, later)
+  t.same(own.certificate, certificate)
+  await own.certified(keys, { ...answer, version: 12 })
+  t.same(own.credentials.state.trust, trust)
+})
+
+t.test('who stops waits for the write that is under way: the next process may write there', async (t) => {
+  const { trust } = authority
+  const stored = { keys: await makeKeyPair(), certificate: undefined, trust, dataKey: undefined, founding: undefined }
+  let written = 0
+  const write = async (): Promise<void> => {
+    await new Promise((resolve) => setTimeout(resolve, 20))
+    written++
+  }
+  const own = new OwnKeys(stored, { seals: false, write } as unknown as KeyStore, new SetClock({ wallStartMs: Date.now() }))
+  void own.save()
+  await own.stop()
+  t.equal(written, 1)
+})

@@ -1,0 +1,89 @@
+import t from 'tap'
+import type { ControlCaller, ControlStreams } from '../../lib/api/control.js'
+import { SkeinError } from '../../lib/base/errors.js'
+import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
+import { ManualClock } from '../../lib/testing/manual-clock.js'
+
+type Watch = ControlStreams['watch']
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** Says from where it was asked to go on, then nothing until it is left. */
+function source(name: string, asked: string[], version: number): ControlCaller {
+  return {
+    async *stream(_verb: 'watch', params: Watch[0], signal: AbortSignal): AsyncGenerator<Watch[1]> {
+      asked.push(`${name} from ${params.since ?? 'now'}`)
+      yield { type: 'mark', version }
+      await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
+    },
+  } as unknown as ControlCaller
+}
+
+t.test('a watch goes on where it was as its peer becomes a manager, is cut off, and is none any more', async (t) => {
+  const clock = new ManualClock()
+  const asked: string[] = []
+  const state = { isManager: false, isCutOff: false }
+  const control = source('itself', asked, 2)
+  const own: OwnManager = {
+    control,
+    get isCutOff() {
+      return state.isCutOff
+    },
+  }
+  const stopping = new AbortController()
+  const relay = source('others', asked, 1)
+  const caller = new OwnCaller({ clock, manager: () => (state.isManager ? own : undefined), relay, stopping: stopping.signal })
+  const seen: number[] = []
+  const over = (async () => {
+    for await (const { version } of caller.stream('watch', {}, undefined)) seen.push(version)
+  })()
+  const then = async (change: Partial<typeof state>): Promise<void> => {
+    await turn()
+    Object.assign(state, change)
+    clock.advance(1_000)
+    await turn()
+  }
+  await then({ isManager: true })
+  await then({ isCutOff: true })
+  await then({ isCutOff: false })
+  await then({ isManager: false })
+  t.same(asked, ['others from now', 'itself from 1', 'others from 2', 'itself from 1', 'others from 2'])
+  t.same(seen, [1, 2, 1, 2, 1])
+  stopping.abort()
+  await over
+  t.equal(clock.pending, 0)
+})
+
+t.test('a call that its peer began as a manager ends as it would over a link', async (t) => {
+  const stopped = new SkeinError('ERR_SKEIN_STOPPED', 'made for this test', { what: 'peer' })
+  const left = new SkeinError('ERR_SKEIN_LINK_LOST', 'made for this test', { node: 'm1' })
+  const refused = new SkeinError('ERR_SKEIN_NO_QUORUM', 'made for this test', { voters: 3, reachable: 1 })
+  const head = { requestId: 'r-1', deadlineMs: 1_000 }
+  const outcome = async (first: SkeinError, then: SkeinError | number, isStopping = false): Promise<unknown> => {
+    const asked: string[] = []
+    const answering = (answer: unknown): ControlCaller =>
+      ({
+        call: async (_verb: string, _params: unknown, { requestId }: typeof head) => {
+          asked.push(requestId)
+          if (answer instanceof Error) throw answer
+          return answer
+        },
+      }) as unknown as ControlCaller
+    const caller = new OwnCaller({
+      clock: new ManualClock(),
+      manager: () => ({ control: answering(first), isCutOff: false }),
+      relay: answering(then),
+      stopping: isStopping ? AbortSignal.abort() : new AbortController().signal,
+    })
+    const answer = await caller
+      .call('kv.put', { key: 'k', value: Buffer.from('v') }, head)
+      .catch((error: SkeinError) => error.code)
+    return [answer, asked.length]
+  }
+  t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
+  t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')
+  t.same(await outcome(left, refused), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'what others refuse now says nothing of the first try')
+  t.same(await outcome(left, 7, true), ['ERR_SKEIN_OUTCOME_UNKNOWN', 1], 'a peer that stops asks nobody else')
+  t.same(await outcome(stopped, 7, true), ['ERR_SKEIN_STOPPED', 1])
+  t.same(await outcome(refused, 7), ['ERR_SKEIN_NO_QUORUM', 1])
+})

@@ -1,0 +1,54 @@
+import t from 'tap'
+import { isDeserted, whenDeserted } from '../../../lib/peer/stopping/cluster-stop.js'
+
+function cluster(left: readonly string[], voters: readonly string[] | undefined, managers: readonly string[] = ['a', 'b', 'c']) {
+  const gone = new Set(left)
+  let tell = (): void => undefined
+  const membership = {
+    member: (node: string) => ({ state: gone.has(node) ? 'left' : node === 'silent' ? 'failed' : 'alive' }) as never,
+    observe: (changed: () => void) => {
+      tell = changed
+      return () => {
+        tell = () => undefined
+      }
+    },
+  }
+  const leave = (node: string): void => {
+    gone.add(node)
+    tell()
+  }
+  return { world: { membership, voters: () => voters, managers: () => managers }, leave }
+}
+
+t.test('nothing can be recorded once half of the voters have said goodbye, or as far as a worker knows all managers', (t) => {
+  const rows: [left: string[], voters: string[] | undefined, managers: string[] | undefined, is: boolean][] = [
+    [[], ['a', 'b', 'c'], undefined, false],
+    [['a'], ['a', 'b', 'c'], undefined, false],
+    [['a', 'b'], ['a', 'b', 'c'], undefined, true],
+    [['a'], ['a', 'b'], undefined, true],
+    [['b', 'c'], ['a'], undefined, false],
+    [[], [], undefined, false],
+    [[], ['a', 'silent', 'silent'], undefined, false],
+    [['a', 'b'], undefined, undefined, false],
+    [['a', 'b', 'c'], undefined, undefined, true],
+    [[], undefined, [], false],
+  ]
+  for (const [left, voters, managers, is] of rows)
+    t.equal(isDeserted(cluster(left, voters, managers).world), is, JSON.stringify({ left, voters, managers }))
+  t.end()
+})
+
+t.test('it is told when the last one that mattered leaves, and at once where that was before', (t) => {
+  let told = 0
+  const { world, leave } = cluster(['a'], ['a', 'b', 'c'])
+  const undo = whenDeserted(world, () => told++)
+  t.equal(told, 0)
+  leave('b')
+  t.equal(told, 1)
+  undo()
+  leave('c')
+  t.equal(told, 1)
+  whenDeserted(world, () => told++)()
+  t.equal(told, 2)
+  t.end()
+})

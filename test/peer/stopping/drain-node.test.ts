@@ -1,0 +1,58 @@
+import t from 'tap'
+import type { Cluster } from '../../../lib/api/types.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { drainNode } from '../../../lib/peer/stopping/drain-node.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+/** @param fails how often the word that it is drained cannot be kept */
+async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isAnswerLost = false } = {}) {
+  const clock = new ManualClock({ wallStartMs: 0 })
+  const goneMs = 2_000
+  const did: string[] = []
+  const nodes = {
+    get: async (_ref: string, { deadlineMs }: { readonly deadlineMs: number }) => {
+      if (deadlineMs > 3_600_000)
+        throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'as calls do', { option: 'deadlineMs', got: deadlineMs })
+      return { availability: before, tasks: clock.now() < goneMs ? 3 : 0 }
+    },
+    drain: async () => {
+      did.push('drain')
+      if (isAnswerLost) throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'no answer came', { requestId: 'r' })
+    },
+  } as unknown as Cluster['nodes']
+  const draining = async (): Promise<void> => {
+    if (fails-- > 0) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', 'no space left', { dir: 'here' })
+    did.push('keep')
+  }
+  const none = (): void => undefined
+  const logger = { debug: none, info: none, warn: none, error: none }
+  let isOver = false
+  void drainNode({ node: 'w1', nodes, clock, logger, timeoutMs, draining }).then(() => {
+    isOver = true
+  })
+  while (!isOver && clock.now() < 60_000) {
+    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve))
+    if (!isOver) clock.advance(100)
+  }
+  return { atMs: clock.now(), did }
+}
+
+t.test('a node that stops waits for its tasks to be elsewhere, also when its disk takes nothing', async (t) => {
+  t.same(await drain(1), { atMs: 2_000, did: ['drain', 'keep'] }, 'said again at the end')
+  t.same(await drain(2), { atMs: 2_000, did: ['drain'] })
+  t.same(
+    await drain(0, { timeoutMs: 7_200_000 }),
+    { atMs: 2_000, did: ['keep', 'drain'] },
+    'also for longer than a call may take',
+  )
+})
+
+t.test('that it is for the stop is kept before it is drained: it may be killed then, or the answer be lost', async (t) => {
+  t.same(await drain(0), { atMs: 2_000, did: ['keep', 'drain'] })
+  t.same(await drain(0, { isAnswerLost: true }), { atMs: 0, did: ['keep', 'drain'] })
+})
+
+t.test('a node that is drained already is left as it is: the start still knows whether that was for a stop', async (t) => {
+  t.same(await drain(0, { before: 'drain' }), { atMs: 2_000, did: [] })
+  t.same(await drain(0, { before: 'pause' }), { atMs: 2_000, did: ['drain'] })
+})

@@ -1,0 +1,68 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import type { Cluster } from '../../../lib/api/types.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { Undraining } from '../../../lib/peer/stopping/undo-drain.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
+
+/** A drained node whose managers fail so many calls, and then its disk so many writes. */
+function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
+  const clock = new ManualClock()
+  const did: string[] = []
+  const nodes = {
+    activate: async () => {
+      if (failures-- > 0) throw new Error('no quorum')
+      if (refusedAs !== '')
+        throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'no', { role: refusedAs, verb: 'control.nodes.availability' })
+      did.push('activate')
+    },
+  } as unknown as Cluster['nodes']
+  const done = async (): Promise<void> => {
+    if (diskFailures-- > 0) throw new Error('no space left')
+    did.push('done')
+  }
+  const undraining = new Undraining({ node: 'n', nodes, clock, logger: silentLogger, done })
+  const pass = async (ms: number): Promise<void> => {
+    clock.advance(ms)
+    for (let times = 0; times < 5; times++) await turn()
+  }
+  return { undraining, did, clock, pass }
+}
+
+t.test('what only an operator may take back is left to him; a certificate that is not in time is waited for', async (t) => {
+  const operators = drained({ refusedAs: 'worker' })
+  await operators.undraining.start()
+  t.same(operators.did, ['done'])
+  t.equal(operators.clock.pending, 0)
+  const early = drained({ refusedAs: 'returning' })
+  await early.undraining.start()
+  t.same(early.did, [])
+  t.equal(early.clock.pending, 1)
+  await early.undraining.stop()
+})
+
+t.test('it is tried again until it has worked, and no longer than the peer runs', async (t) => {
+  const { undraining, did, clock, pass } = drained({ failures: 3 })
+  await undraining.start()
+  await pass(5_000)
+  await pass(5_000)
+  t.same(did, [])
+  await pass(5_000)
+  t.same(did, ['activate', 'done'])
+  t.equal(clock.pending, 0)
+  const stopped = drained({ failures: 3 })
+  await stopped.undraining.start()
+  await stopped.undraining.stop()
+  await stopped.pass(60_000)
+  t.same(stopped.did, [])
+  t.equal(stopped.clock.pending, 0)
+})
+
+t.test('while its disk is full the node is not activated again and again', async (t) => {
+  const { undraining, did, pass } = drained({ diskFailures: 2 })
+  await undraining.start()
+  await pass(5_000)
+  await pass(5_000)
+  t.same(did, ['activate', 'done'])
+})

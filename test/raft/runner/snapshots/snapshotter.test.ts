@@ -1,0 +1,145 @@
+import t from 'tap'
+import { type Random, seededRandom } from '../../../../lib/base/random.js'
+import { MemoryStorage } from '../../../../lib/raft/core/index.js'
+import type { Applier } from '../../../../lib/raft/runner/requests/applier.js'
+import { Snapshotter, type SnapshotterParts } from '../../../../lib/raft/runner/snapshots/snapshotter.js'
+import type { RaftDisk, SnapshotMeta } from '../../../../lib/raft/wal/index.js'
+import { ManualClock } from '../../../../lib/testing/manual-clock.js'
+
+const conf = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+
+/** What is the same for all snapshotters here. */
+const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
+  disk: disk as RaftDisk,
+  storage,
+  machine: { snapshot: () => [] } as unknown as SnapshotterParts['machine'],
+  applier: applier as Applier,
+  clock: new ManualClock(),
+  everyBytes: 2 ** 40,
+  trailingEntries: 0,
+  sendingIndex: () => undefined,
+  failed: (error: unknown) => t.fail(String(error)),
+})
+
+/** Applies entries one by one and says at which index each snapshot began. */
+async function snapshotsOf(entries: number, o: { readonly everyEntries: number; readonly random: Random }): Promise<number[]> {
+  const begun: number[] = []
+  const applier = { appliedIndex: 0, appliedBytes: 0, canSnapshot: true, conf }
+  const storage = new MemoryStorage()
+  const disk = { saveSnapshot: async () => 100, release: async () => undefined }
+  let marked = Promise.resolve()
+  const snapshotter: Snapshotter = new Snapshotter({
+    ...partsOver(storage, applier, disk),
+    mark: (meta: SnapshotMeta) => {
+      begun.push(meta.index)
+      marked = Promise.resolve().then(() => snapshotter.marked(meta, 'counts'))
+    },
+    ...o,
+  })
+  for (let index = 1; index <= entries; index++) {
+    storage.append([{ index, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
+    applier.appliedIndex = index
+    snapshotter.startIfDue()
+    await new Promise(setImmediate) // the file is written and the log refers to it
+    await marked
+  }
+  return begun
+}
+
+t.test('peers that apply the same entries do not all take their snapshots at the same one', async (t) => {
+  const everyEntries = 100
+  const all = await Promise.all([1, 2, 3].map((seed) => snapshotsOf(1000, { everyEntries, random: seededRandom(seed) })))
+  for (const begun of all) {
+    const waits = begun.map((index, at) => index - (begun[at - 1] ?? 0))
+    t.ok(waits.length >= 10, 'never less often than asked')
+    t.ok(
+      waits.every((wait) => wait >= 75 && wait <= everyEntries),
+      `waits are from three quarters of it on: ${waits}`,
+    )
+  }
+  const [first = [], ...others] = all
+  for (const other of others) t.not(String(other), String(first))
+})
+
+t.test(
+  'how long a snapshot took is from the captured state to the durable file; one that failed is not among them',
+  async (t) => {
+    const clock = new ManualClock()
+    const outcomes = ['durable', 'failed', 'durable']
+    const storage = new MemoryStorage()
+    const applier = { appliedIndex: 0, appliedBytes: 0, canSnapshot: true, conf }
+    const saveSnapshot = async (): Promise<number> => {
+      clock.advance(1_500 * (4 - outcomes.length))
+      if (outcomes.shift() === 'failed') throw new Error('no space')
+      return 100
+    }
+    const snapshotter: Snapshotter = new Snapshotter({
+      disk: { saveSnapshot, release: async () => undefined } as unknown as RaftDisk,
+      storage,
+      machine: { snapshot: () => [] } as unknown as SnapshotterParts['machine'],
+      applier: applier as unknown as Applier,
+      clock,
+      random: seededRandom(1),
+      everyEntries: 1_000,
+      everyBytes: 2 ** 40,
+      trailingEntries: 0,
+      sendingIndex: () => undefined,
+      mark: (meta: SnapshotMeta) => snapshotter.marked(meta, 'counts'),
+      failed: (error) => t.fail(String(error)),
+    })
+    for (let index = 1; index <= 3; index++) {
+      storage.append([{ index, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
+      applier.appliedIndex = index
+      const asked = snapshotter.request()
+      snapshotter.startIfDue()
+      await asked.catch((error: unknown) => t.match(error, { message: 'no space' }))
+    }
+    t.strictSame(snapshotter.seconds.summary, { count: 2, sum: 1.5 + 4.5, max: 4.5 })
+  },
+)
+
+t.test('a machine that cannot tell its state costs space, not its peer', async (t) => {
+  const storage = new MemoryStorage()
+  const snapshotter = new Snapshotter({
+    disk: {} as RaftDisk,
+    storage,
+    machine: {
+      snapshot: () => {
+        throw new RangeError('Invalid string length')
+      },
+    } as unknown as SnapshotterParts['machine'],
+    applier: { appliedIndex: 1, appliedBytes: 10, canSnapshot: true, conf } as unknown as Applier,
+    clock: new ManualClock(),
+    random: seededRandom(1),
+    everyEntries: 1_000,
+    everyBytes: 2 ** 40,
+    trailingEntries: 0,
+    sendingIndex: () => undefined,
+    mark: () => t.fail('nothing was saved'),
+    failed: (error) => t.fail(String(error)),
+  })
+  storage.append([{ index: 1, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
+  const asked = snapshotter.request()
+  snapshotter.startIfDue()
+  await t.rejects(asked, { message: 'Invalid string length' })
+  t.equal(snapshotter.failures, 1)
+  snapshotter.startIfDue()
+  t.equal(snapshotter.failures, 1, 'it is tried again in its time')
+})
+
+t.test('one that is asked for as an installed state is applied waits until the log has it, too', async (t) => {
+  const storage = new MemoryStorage()
+  const applier = { appliedIndex: 50, appliedBytes: 0, canSnapshot: true, conf }
+  const disk = { snapshotIndex: 50, saveSnapshot: async () => 100, release: async () => undefined }
+  const snapshotter: Snapshotter = new Snapshotter({
+    ...partsOver(storage, applier, disk),
+    random: seededRandom(1),
+    everyEntries: 100,
+    mark: (meta) => snapshotter.marked(meta, 'stale'), // as the log says of one that is no newer
+  })
+  const index = snapshotter.request()
+  snapshotter.startIfDue()
+  storage.applySnapshot({ index: 50, term: 1, confState: conf, data: new Uint8Array() })
+  snapshotter.startIfDue()
+  t.equal(await index, 50)
+})
