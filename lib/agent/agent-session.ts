@@ -5,7 +5,7 @@ import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import { momentOf } from '../base/moment.js'
 import type { Reporter } from './reporter.js'
-import { pause, within } from './waits.js'
+import { pauseOrThrow, within } from './waits.js'
 import type { Worker } from './worker.js'
 
 export interface SessionParts {
@@ -60,7 +60,7 @@ async function beat(
 ): Promise<never> {
   let periodMs = heartbeatMs
   for (;;) {
-    await pause(clock, Math.max(heartbeatLeastMs, periodMs), signal)
+    await pauseOrThrow(clock, Math.max(heartbeatLeastMs, periodMs), signal)
     const timeoutMs = Math.max(beatTimeoutLeastMs, 2 * periodMs)
     const sent = momentOf(clock)
     const answer = await within(clock, timeoutMs, api.beat(node, session), signal, 'heartbeat')

@@ -16,7 +16,7 @@ import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskDb } from './task-db.js'
 import type { TaskWitness } from './task-witness.js'
-import { pause, within } from './waits.js'
+import { pauseOrThrow, within } from './waits.js'
 import { type Reserved, Worker } from './worker.js'
 
 /** The way to the leading manager. */
@@ -269,7 +269,7 @@ export class Agent implements AsyncDisposable {
       // Never earlier than told, and not all who were told the same at once.
       const delayMs = waitMs === undefined ? backoffMs(attempt++, reconnect, random) : waitMs * (1 + random() / 10)
       // Aborted: the loop's head ends it.
-      await pause(clock, delayMs, signal).catch(() => {})
+      await pauseOrThrow(clock, delayMs, signal).catch(() => {})
     }
   }
 

@@ -12,7 +12,7 @@ import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitL
 import { type DesiredState, isTerminal } from '../model/task.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
 import { filledEnv } from './templates.js'
-import { pause } from './waits.js'
+import { pauseOrThrow } from './waits.js'
 
 export interface TaskRunnerOptions {
   /** Id of the node that runs it. */
@@ -262,7 +262,7 @@ export class TaskRunner {
   async #endsWithPeer({ code }: UnitEnd): Promise<boolean> {
     const { clock, ending } = this.#options
     if (!ending.aborted && sharedSignalCodes.has(code))
-      await pause(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {}) // told earlier
+      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {}) // told earlier
     if (!ending.aborted) return this.#stopWanted.signal.aborted
     this.#halted ??= String(ending.reason)
     return true
@@ -284,7 +284,7 @@ export class TaskRunner {
         logger.warn({ task: task.id, attempt, why }, 'could not stop a task')
         if (this.#halted !== undefined && attempt + 1 >= haltTriesMax) return { type: 'stuck', why }
         try {
-          await pause(clock, backoffMs(attempt, stopRetry, random), signal)
+          await pauseOrThrow(clock, backoffMs(attempt, stopRetry, random), signal)
         } catch {
           return this.#givenUp() // only an abort ends a pause early
         }

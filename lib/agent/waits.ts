@@ -5,7 +5,7 @@ import { SkeinError } from '../base/errors.js'
 import { afterFairly } from '../overlay/transport/lateness.js'
 
 /** @throws {SkeinError} ERR_SKEIN_ABORTED */
-export async function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   const over = deferred()
   const cancel = clock.after(delayMs, () => over.resolve())
   try {

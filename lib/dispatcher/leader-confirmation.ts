@@ -11,7 +11,7 @@ export interface StandingWorld {
   confirm(): Promise<void>
 }
 
-export class Standing {
+export class LeaderConfirmation {
   readonly #world: StandingWorld
   #confirmed: Moment | undefined
   #isAsking = false

@@ -18,7 +18,7 @@ const perNodeMax = 5
  * A token bucket whose refusals say when to come back: each names another moment, so that those who are refused together do not come
  * back together, and whoever comes when it was told finds room.
  */
-export class Admission {
+export class RegistrationLimit {
   readonly #allowance: Allowance
   readonly #msPerToken: number
   readonly #random: Random

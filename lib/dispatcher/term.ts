@@ -26,9 +26,9 @@ import { AwakeTime } from './awake-time.js'
 import type { DialFinding } from './confirmations.js'
 import { Contacts } from './contacts.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
-import { Standing } from './leader-confirmation.js'
+import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
-import { Admission, type AdmissionOptions } from './registration-limit.js'
+import { type AdmissionOptions, RegistrationLimit } from './registration-limit.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -74,14 +74,14 @@ const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 export class Term {
   readonly #world: DispatcherWorld
   readonly #sessions: Sessions
-  readonly #admission: Admission
+  readonly #admission: RegistrationLimit
   readonly #streams = new Map<string, Stream>()
   readonly #nodes: StatusBatch<string, NodeStatus>
   readonly #tasks: StatusBatch<number, TaskObservation>
   readonly #watch: NodeWatch
   readonly #awake: AwakeTime
   readonly #contacts: Contacts
-  readonly #standing: Standing | undefined
+  readonly #standing: LeaderConfirmation | undefined
   readonly #ending = new AbortController()
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
@@ -89,10 +89,10 @@ export class Term {
   constructor(world: DispatcherWorld) {
     this.#world = world
     this.#sessions = new Sessions(world.random)
-    this.#admission = new Admission(world.random, world.admission)
+    this.#admission = new RegistrationLimit(world.random, world.admission)
     this.#awake = new AwakeTime(world.clock)
     this.#contacts = new Contacts(this.#awake)
-    this.#standing = world.confirm && new Standing({ clock: world.clock, confirm: world.confirm })
+    this.#standing = world.confirm && new LeaderConfirmation({ clock: world.clock, confirm: world.confirm })
     this.#nodes = new StatusBatch({
       clock: world.clock,
       itemsMax: nodesPerProposal,

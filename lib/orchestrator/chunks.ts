@@ -3,7 +3,7 @@ import type { Op } from '../model/command.js'
 
 /** Bounds of one command. To apply it takes some 10 ms, in which a manager answers nobody. */
 export const taskOpsMax = 2_000
-export const commandBytesMax = 256 * 1024
+export const planChunkBytesMax = 256 * 1024
 
 /** Generous estimate of an encoded operation without its tasks. */
 const opBytes = 128
@@ -16,7 +16,7 @@ export function chunksOf(ops: readonly Op[]): Op[][] {
   let bytes = 0
   for (const op of ops.flatMap(cut)) {
     const size = sizeOf(op)
-    if (chunk.length > 0 && (tasks + size.tasks > taskOpsMax || bytes + size.bytes > commandBytesMax)) {
+    if (chunk.length > 0 && (tasks + size.tasks > taskOpsMax || bytes + size.bytes > planChunkBytesMax)) {
       chunks.push(chunk)
       chunk = []
       tasks = 0
@@ -66,7 +66,7 @@ function bytesPerTask(op: Op): number {
 }
 
 function cut(op: Op): Op[] {
-  const perPiece = Math.max(1, Math.min(taskOpsMax, Math.floor((commandBytesMax - opBytes) / Math.max(1, bytesPerTask(op)))))
+  const perPiece = Math.max(1, Math.min(taskOpsMax, Math.floor((planChunkBytesMax - opBytes) / Math.max(1, bytesPerTask(op)))))
   const pieces: Op[] = []
   for (let from = 0; from < tasksOf(op); from += perPiece) pieces.push(pieceOf(op, from, from + perPiece))
   return pieces

@@ -10,7 +10,7 @@ import { isSkeinError, messageOf } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import { groupKeyOf, type PlacementReport, placementSteps, summaryOf } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
-import { chunksOf, commandBytesMax, sizeOf, taskOpsMax } from './chunks.js'
+import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from './chunks.js'
 import { planEnforcement } from './enforcer.js'
 import { noSilence, type Silence } from './fencing.js'
 import { deathsText } from './node-death.js'
@@ -206,7 +206,7 @@ export class Reconciler {
         bytes += size.bytes
         ops.push(op)
       }
-      if (tasks < taskOpsMax && bytes < commandBytesMax && clock.now() - fromMs < sliceMs) continue
+      if (tasks < taskOpsMax && bytes < planChunkBytesMax && clock.now() - fromMs < sliceMs) continue
       this.#workedMs += clock.now() - fromMs
       if (ops.length === 0) await this.#pause(0)
       else await this.#submit(ops)

@@ -13,7 +13,7 @@ import { shared } from './directory/shared-storage.js'
 import { refuseLostLog, type StateDir, type StoredIdentity } from './directory/state-dir.js'
 import { ownRecordGone } from './joining/check-own-record.js'
 import { foundingOf } from './joining/enter-cluster.js'
-import type { Standing } from './joining/startup-watch.js'
+import type { StartupWatch } from './joining/startup-watch.js'
 import type { OwnKeys } from './keys/own-keys.js'
 import { systemRandom } from './machine/system-world.js'
 import type { PeerGossip } from './membership/peer-gossip.js'
@@ -29,7 +29,7 @@ export interface ManagerPartWorld {
   readonly own: OwnKeys
   readonly gossip: PeerGossip
   readonly membership: PeerMembership
-  readonly standing: Standing
+  readonly standing: StartupWatch
   readonly clock: Clock
   self(): StoredIdentity
   /** It has taken part in raft: from now on its log must be there. */

@@ -27,7 +27,7 @@ import { ComingIn } from './joining/enter-cluster.js'
 import { SeedKeeper } from './joining/rediscover-managers.js'
 import { applyRestartOptions } from './joining/restart-options.js'
 import { type Plan, planPeer } from './joining/startup-plan.js'
-import { Standing } from './joining/startup-watch.js'
+import { StartupWatch } from './joining/startup-watch.js'
 import { checkSameCluster } from './joining/verify-cluster.js'
 import { KeyWork } from './keys/key-maintenance.js'
 import { OwnKeys } from './keys/own-keys.js'
@@ -107,7 +107,7 @@ class RunningPeer implements Peer {
   readonly #comingIn = new ComingIn()
   /** Why it stopped by itself. */
   failure: unknown
-  #standing: Standing | undefined
+  #standing: StartupWatch | undefined
   #seeds: Seeds | undefined
   #seedKeeper: SeedKeeper | undefined
   #directory: OwnDirectory | undefined
@@ -247,7 +247,15 @@ class RunningPeer implements Peer {
     const managers = (): readonly ManagerAddress[] => this.#managerAddresses()
     const [runningSinceMs, isManager] = [() => this.#usableSinceMs, () => this.role === 'manager']
     const { logger } = this.#o
-    const standing = new Standing({ node: this.id, clock: this.#clock, logger, stopping, runningSinceMs, isManager, managers })
+    const standing = new StartupWatch({
+      node: this.id,
+      clock: this.#clock,
+      logger,
+      stopping,
+      runningSinceMs,
+      isManager,
+      managers,
+    })
     standing.watch(this.#pool)
     this.#standing = standing
     void standing.over.then((error) => (this.#usableSinceMs === undefined ? undefined : this.#fail(error)))
@@ -361,7 +369,7 @@ class RunningPeer implements Peer {
       own: this.#ownKeys(),
       pool: this.#thePool(),
       lookup: systemLookup,
-      standing: this.#standing as Standing,
+      standing: this.#standing as StartupWatch,
       clock: this.#clock,
       random: systemRandom,
       logger,
@@ -452,7 +460,7 @@ class RunningPeer implements Peer {
 
   /** Parts that come and go with this peer's role. */
   #startRoles(gossip: PeerGossip, membership: PeerMembership): RoleChange {
-    const [pool, own, standing] = [this.#thePool(), this.#ownKeys(), this.#standing as Standing]
+    const [pool, own, standing] = [this.#thePool(), this.#ownKeys(), this.#standing as StartupWatch]
     const [dir, storage, { logger }] = [this.#dir, this.#theDirectory().storage, this.#o]
     this.#roles = new RoleChange({
       own,

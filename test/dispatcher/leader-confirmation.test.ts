@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type Deferred, deferred } from '../../lib/base/deferred.js'
 import { Contacts } from '../../lib/dispatcher/contacts.js'
-import { Standing } from '../../lib/dispatcher/leader-confirmation.js'
+import { LeaderConfirmation } from '../../lib/dispatcher/leader-confirmation.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 import { SetClock } from '../base/set-clock.js'
 
@@ -11,7 +11,7 @@ async function turns(): Promise<void> {
 
 function begun(clock = new ManualClock()) {
   const rounds: Deferred<void>[] = []
-  const standing = new Standing({
+  const standing = new LeaderConfirmation({
     clock,
     confirm: () => {
       const round = deferred()

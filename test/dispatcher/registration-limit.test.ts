@@ -3,14 +3,14 @@ import t from 'tap'
 import { isSkeinError } from '../../lib/base/errors.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { Dispatcher } from '../../lib/dispatcher/dispatcher.js'
-import { Admission } from '../../lib/dispatcher/registration-limit.js'
+import { RegistrationLimit } from '../../lib/dispatcher/registration-limit.js'
 import { description, found, node, openHarness } from '../store/harness.js'
 
 t.test('however they come, no more are admitted than the bucket holds and what flows in', async () => {
   const options = { burst: 10, perSecond: 20 }
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 200 }), { maxLength: 300 }), (waits) => {
-      const admission = new Admission(seededRandom(1), options)
+      const admission = new RegistrationLimit(seededRandom(1), options)
       let nowMs = 0
       const admitted: number[] = []
       for (const waitMs of waits) {
@@ -28,7 +28,7 @@ t.test('however they come, no more are admitted than the bucket holds and what f
 })
 
 t.test('who is refused is told another moment than the one before, and finds room then', async (t) => {
-  const admission = new Admission(seededRandom(1), { burst: 5, perSecond: 10 })
+  const admission = new RegistrationLimit(seededRandom(1), { burst: 5, perSecond: 10 })
   const waits = Array.from({ length: 15 }, () => admission.ask(0))
   t.same(waits.slice(0, 5), [undefined, undefined, undefined, undefined, undefined])
   t.same(waits.slice(5), [100, 200, 300, 400, 500, 600, 700, 800, 900, 1_000])
@@ -113,7 +113,7 @@ t.test(
 )
 
 t.test('a worker that asks without end is told to wait, and takes nobody else’s place', async (t) => {
-  const admission = new Admission(seededRandom(1), { burst: 50, perSecond: 10 })
+  const admission = new RegistrationLimit(seededRandom(1), { burst: 50, perSecond: 10 })
   let admitted = 0
   for (let ask = 0; ask < 1_000; ask++) if (admission.ask(ask / 2, 'greedy') === undefined) admitted++
   t.equal(admitted, 5)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Op } from '../../lib/model/command.js'
-import { chunksOf, commandBytesMax, sizeOf, taskOpsMax } from '../../lib/orchestrator/chunks.js'
+import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from '../../lib/orchestrator/chunks.js'
 
 const handles = (count: number): number[] => Array.from({ length: count }, (_, index) => index)
 const total = (ops: readonly Op[]): number => ops.reduce((sum, op) => sum + sizeOf(op).tasks, 0)
@@ -18,7 +18,7 @@ t.test('large operations are cut and small ones share a command, in order and no
   const chunks = chunksOf(ops)
   for (const chunk of chunks) {
     t.ok(total(chunk) <= taskOpsMax)
-    t.ok(chunk.reduce((sum, op) => sum + sizeOf(op).bytes, 0) <= commandBytesMax)
+    t.ok(chunk.reduce((sum, op) => sum + sizeOf(op).bytes, 0) <= planChunkBytesMax)
   }
   const flat = chunks.flat()
   t.same(
@@ -49,7 +49,7 @@ t.test('long messages are cut by bytes', async (t) => {
   const chunks = chunksOf([{ op: 'tasks.observe', updates }])
   t.ok(chunks.length > 1)
   t.equal(total(chunks.flat()), 4_000)
-  t.ok(chunks.every((chunk) => chunk.reduce((sum, op) => sum + sizeOf(op).bytes, 0) <= commandBytesMax))
+  t.ok(chunks.every((chunk) => chunk.reduce((sum, op) => sum + sizeOf(op).bytes, 0) <= planChunkBytesMax))
 })
 
 t.test('no operations make no command', async (t) => {

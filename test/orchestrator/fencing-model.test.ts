@@ -9,7 +9,7 @@ import { Fence, type FencedTask } from '../../lib/agent/fence.js'
 import type { Clock } from '../../lib/base/clock.js'
 import { momentOf } from '../../lib/base/moment.js'
 import { Contacts } from '../../lib/dispatcher/contacts.js'
-import { Standing } from '../../lib/dispatcher/leader-confirmation.js'
+import { LeaderConfirmation } from '../../lib/dispatcher/leader-confirmation.js'
 import { fencedAfterMs } from '../../lib/orchestrator/index.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 import { plainTask } from '../../lib/testing/plain-task.js'
@@ -62,7 +62,7 @@ interface Story {
 
 interface Leader {
   readonly contacts: Contacts
-  readonly standing: Standing
+  readonly standing: LeaderConfirmation
   readonly sessions: Set<string>
 }
 
@@ -108,7 +108,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   const begin = (own: number, roundMs: number): void => {
     const its = new DriftingClock(clock, own)
     const nth = led.length + 1
-    const standing = new Standing({
+    const standing = new LeaderConfirmation({
       clock: its,
       // Confirmed by a majority that had not elected another when the round began: its answers may be late.
       confirm: () =>

@@ -11,7 +11,7 @@ export interface Hash {
   readonly low: number
 }
 
-interface Standing {
+interface OwnerProgress {
   readonly epoch: number
   readonly gc: number
   readonly max: number
@@ -28,7 +28,7 @@ export function bucketOf(owner: string): number {
 }
 
 /** Of where somebody stands with one owner. */
-export function summaryHash(owner: string, summary: Standing): Hash {
+export function summaryHash(owner: string, summary: OwnerProgress): Hash {
   return { high: halfOf(owner, 0x811c9dc5, summary), low: halfOf(owner, 0x9747b28c, summary) }
 }
 
@@ -65,7 +65,7 @@ function sums(owners: Iterable<Hashed>, count: number, placeOf: (owner: string) 
   return bytes
 }
 
-function halfOf(owner: string, seed: number, { epoch, gc, max }: Standing): number {
+function halfOf(owner: string, seed: number, { epoch, gc, max }: OwnerProgress): number {
   const high = (value: number): number => Math.floor(value / 2 ** 32)
   let hash = hashText(owner, seed)
   for (const part of [epoch, high(epoch), gc, high(gc), max, high(max)]) hash = mix(hash ^ mix((part >>> 0) + 0x9e3779b9))

@@ -6,7 +6,7 @@ import type { Reader } from '../../wire/decode.js'
 import { AnswerBudget } from './answer-budget.js'
 import { decodeGossip, encodeGossip, type GossipMessage, gossipMessageMaxBytes } from './messages.js'
 import type { Part } from './rights.js'
-import { defaultSpaceTiming, type Send, Space, type SpaceTiming, type Standing } from './space.js'
+import { defaultSpaceTiming, type OwnerState, type Send, Space, type SpaceTiming } from './space.js'
 import { Table } from './table.js'
 
 export interface GossipOptions {
@@ -208,7 +208,7 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** What is concluded of an owner, in one scope or in every one. */
-  standing(owner: string, standing: Standing, scope?: string): void {
+  standing(owner: string, standing: OwnerState, scope?: string): void {
     const nowMs = this.#o.clock.now()
     const scopes = scope === undefined ? [...this.#scopes.keys()] : [scope]
     for (const each of scopes) this.#change(each, (space) => space.standing(owner, standing, nowMs))

@@ -9,5 +9,5 @@ export { Gossip, type GossipCounters, type GossipOptions, type ScopeOptions } fr
 export type { RowChange, Summary } from './keyspace.js'
 export { gossipMessageMaxBytes, rowMaxBytes } from './messages.js'
 export type { Part } from './rights.js'
-export { defaultSpaceTiming, type SpaceTiming, type Standing } from './space.js'
+export { defaultSpaceTiming, type OwnerState, type SpaceTiming } from './space.js'
 export { Table, type TableChange, type TableRow } from './table.js'

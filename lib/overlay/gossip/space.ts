@@ -46,7 +46,7 @@ export interface Send {
  * What others conclude of an owner: `failed` hides its rows, `left` too, and drops them soon, `removed` drops them for ever; `unlisted`: those
  * who name the removed no longer name it.
  */
-export type Standing = 'alive' | 'failed' | 'left' | 'removed' | 'unlisted'
+export type OwnerState = 'alive' | 'failed' | 'left' | 'removed' | 'unlisted'
 
 /** A reader of more owners than this compares itself that much more seldom: pushes go over links and are hardly ever lost. */
 const ownersPerReaderSync = 50
@@ -279,7 +279,7 @@ export class Space {
     }
   }
 
-  standing(owner: string, standing: Standing, nowMs: number): void {
+  standing(owner: string, standing: OwnerState, nowMs: number): void {
     if (owner === this.#self) return
     if (standing === 'alive') {
       this.#holdings.readmit(owner)

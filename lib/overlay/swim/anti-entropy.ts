@@ -6,7 +6,7 @@ import { bucketCount, bucketOf, finestCount, foldBuckets, isBucketing } from './
 import { type Brief, briefOf } from './messages.js'
 import { briefBytes, headerBytes } from './record-bytes.js'
 import type { Local } from './shared-state.js'
-import { AnswerBudget } from './sync-budget.js'
+import { SyncBudget } from './sync-budget.js'
 
 /** A difference that news under way will mend by itself is left alone for so long. */
 const settleMs = 300
@@ -57,7 +57,7 @@ export class Sync {
   #changes = 0
   /** When a member was last asked for, by whoever was seen to know more of it. */
   readonly #pulledMs = new Map<NodeId, number>()
-  readonly #answers = new AnswerBudget()
+  readonly #answers = new SyncBudget()
   /** Whom we asked where we differ lately, and how many times all it holds it may still tell. Oldest first. */
   readonly #asked = new Map<NodeId, { atMs: number; owed: number }>()
 

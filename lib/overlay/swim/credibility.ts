@@ -5,7 +5,7 @@ const wrongMax = 5
 const windowMs = 60_000
 const accusersMax = 1024
 
-interface Standing {
+interface AccuserRecord {
   /** Whom it accused wrongly, and when. */
   readonly wrong: Map<NodeId, number>
   ignoredUntilMs: number
@@ -17,7 +17,7 @@ interface Standing {
  * @see consul#5928: one such member set the whole group in motion
  */
 export class Credibility {
-  readonly #standings = new Map<NodeId, Standing>()
+  readonly #standings = new Map<NodeId, AccuserRecord>()
 
   isIgnored(accuser: NodeId, nowMs: number): boolean {
     return (this.#standings.get(accuser)?.ignoredUntilMs ?? 0) > nowMs

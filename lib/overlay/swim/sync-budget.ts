@@ -20,7 +20,7 @@ const askersMax = 16 * 1024
  * Turns are by start-time fair queueing (Goyal 1997): the clock of bytes stands where the last answer began; what an asker was given
  * counts from there on, and the next answer begins where that ends.
  */
-export class AnswerBudget {
+export class SyncBudget {
   #leftBytes = burstBytes
   #filledMs = 0
   #windowEndMs = Number.NEGATIVE_INFINITY

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'
-import type { Gossip, Standing, Table } from '../../overlay/gossip/index.js'
+import type { Gossip, OwnerState, Table } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Store } from '../../store/index.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
@@ -76,7 +76,7 @@ export class NetworkGossip implements EndpointSink {
   readonly #joined = new Map<string, Joined>()
   readonly #observers = new Set<(row: RowRef | undefined) => void>()
   /** Of owners that are not simply alive. */
-  readonly #standings = new Map<string, Standing>()
+  readonly #standings = new Map<string, OwnerState>()
   readonly #removed = new Set<string>()
   /** Networks of own tasks, by id. */
   readonly #own = new Set<string>()
@@ -396,7 +396,7 @@ export class NetworkGossip implements EndpointSink {
     for (const { ref } of this.#joined.values()) this.#o.gossip.standing(owner, standing, scopeOf(ref))
   }
 
-  #standingOf(owner: string): Standing {
+  #standingOf(owner: string): OwnerState {
     if (this.#removed.has(owner)) return 'removed'
     const said = this.#members?.member(owner)?.state
     if (said === 'left' || said === 'failed') return said

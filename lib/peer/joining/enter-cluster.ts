@@ -12,7 +12,7 @@ import type { StoredIdentity } from '../directory/state-dir.js'
 import { type Beginning, type MeetAnswer, readDecided } from '../founding/founding-messages.js'
 import { answerLater, Meeting, type MeetingEnd, meetingCredentials } from '../founding/meeting.js'
 import type { OwnKeys } from '../keys/own-keys.js'
-import type { Standing } from './startup-watch.js'
+import type { StartupWatch } from './startup-watch.js'
 
 export interface ComingInWorld {
   readonly invitation: Invitation
@@ -26,7 +26,7 @@ export interface ComingInWorld {
   readonly own: OwnKeys
   readonly pool: LinkPool
   readonly lookup: Lookup
-  readonly standing: Standing
+  readonly standing: StartupWatch
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger

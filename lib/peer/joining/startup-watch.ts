@@ -29,7 +29,7 @@ const unheardYet = 'the managers have not heard of this node’s key yet'
 /** A copy of a worker's directory may get in where nobody has a link to the original. Within seconds it dials the leader, who has one. */
 const newMs = 60_000
 
-export class Standing {
+export class StartupWatch {
   readonly #world: StandingWorld
   readonly #over = deferred<unknown>()
   #failure: { readonly error: unknown } | undefined

@@ -19,7 +19,7 @@ import type { Snapshotter } from './snapshots/snapshotter.js'
 import type { Contacts } from './status.js'
 import { type Summary, Tally } from './summary.js'
 import type { Inbox } from './wire/inbox.js'
-import type { Outbox } from './wire/outbox.js'
+import type { RaftOutbox } from './wire/outbox.js'
 import type { RoundTrips } from './wire/round-trips.js'
 
 type ByPeer = Readonly<Record<string, number>>
@@ -165,7 +165,7 @@ export interface Counted {
   readonly ticker: Ticker
   readonly proposals: Proposals
   readonly reader: Reader
-  readonly outbox: Outbox
+  readonly outbox: RaftOutbox
   readonly outgoing: OutgoingSnapshots
   readonly inbox: Inbox
   readonly snapshotter: Snapshotter

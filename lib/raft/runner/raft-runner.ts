@@ -40,7 +40,7 @@ import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.j
 import { Snapshotter } from './snapshots/snapshotter.js'
 import { Contacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
 import { hasSnapshot, Inbox } from './wire/inbox.js'
-import { Outbox } from './wire/outbox.js'
+import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
 import { RoundTrips } from './wire/round-trips.js'
 
@@ -65,7 +65,7 @@ export class RaftRunner implements AsyncDisposable {
   readonly #applier: Applier
   readonly #appender: Appender
   readonly #snapshotter: Snapshotter
-  readonly #outbox: Outbox
+  readonly #outbox: RaftOutbox
   readonly #incoming: IncomingSnapshots
   readonly #outgoing: OutgoingSnapshots
   readonly #succession: SuccessionTurns
@@ -134,7 +134,7 @@ export class RaftRunner implements AsyncDisposable {
       mark: (meta) => this.#appender.mark(meta),
       failed: (error) => this.#fail(error),
     })
-    this.#outbox = new Outbox(options, {
+    this.#outbox = new RaftOutbox(options, {
       wake: () => this.#wake(),
       unreachable: (to) => this.#node.reportUnreachable(to),
     })

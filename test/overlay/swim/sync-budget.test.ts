@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
-import { AnswerBudget } from '../../../lib/overlay/swim/sync-budget.js'
+import { SyncBudget } from '../../../lib/overlay/swim/sync-budget.js'
 
 const megabyte = 1024 * 1024
 
@@ -10,7 +10,7 @@ function idOf(number: number): NodeId {
 }
 
 /** Asks, and is given the answer if there is one; returns whether. */
-function ask(budget: AnswerBudget, asker: NodeId, nowMs: number, sizeBytes: number): boolean {
+function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number): boolean {
   const may = budget.mayAnswer(asker, nowMs)
   if (may) budget.spend(asker, sizeBytes)
   return may
@@ -26,7 +26,7 @@ t.test('whoever asks now and then waits a second and for one answer to each of t
   const waited = { mostMs: 0 }
   fc.assert(
     fc.property(world, ({ greedy, greedyBytes, sizeBytes, everyMs }) => {
-      const budget = new AnswerBudget()
+      const budget = new SyncBudget()
       const boundMs = 1_000 + (greedy * greedyBytes) / (8 * 1024)
       let sinceMs: number | undefined
       for (let nowMs = 0; nowMs < 10_000; nowMs += 2) {
@@ -50,7 +50,7 @@ t.test('whoever asks now and then waits a second and for one answer to each of t
 
 t.test('nothing of what there is to give is lost: alone or in a crowd, askers get all of it', (t) => {
   for (const askers of [1, 2, 50, 3_000]) {
-    const budget = new AnswerBudget()
+    const budget = new SyncBudget()
     let bytes = 0
     for (let nowMs = 0; nowMs < 10_000; nowMs += 5) {
       for (let at = 0; at < askers; at++) if (ask(budget, idOf(at), nowMs, 100_000)) bytes += 100_000
@@ -62,7 +62,7 @@ t.test('nothing of what there is to give is lost: alone or in a crowd, askers ge
 })
 
 t.test('one that has had everything waits behind one that had nothing', (t) => {
-  const budget = new AnswerBudget()
+  const budget = new SyncBudget()
   const [first, second] = [idOf(1), idOf(2)]
   let given = 0
   while (ask(budget, first, 0, 100_000)) given += 100_000

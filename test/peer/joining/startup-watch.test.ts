@@ -3,7 +3,7 @@ import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
-import { Standing } from '../../../lib/peer/joining/startup-watch.js'
+import { StartupWatch } from '../../../lib/peer/joining/startup-watch.js'
 import { fakeClock } from '../../cli/fake-world.js'
 
 function standing() {
@@ -15,7 +15,7 @@ function standing() {
   const state = { runningSinceMs: undefined as number | undefined, isManager: false }
   const [runningSinceMs, isManager] = [() => state.runningSinceMs, () => state.isManager]
   const stopping = stop.signal
-  const subject = new Standing({ node: 'me', clock, logger, stopping, runningSinceMs, isManager, managers: () => managers })
+  const subject = new StartupWatch({ node: 'me', clock, logger, stopping, runningSinceMs, isManager, managers: () => managers })
   let tell: (event: LinkEvent) => void = () => undefined
   const pool: Pick<LinkPool, 'observe'> = {
     observe: (observer) => {

@@ -40,7 +40,7 @@ const frameFullBytes = 56 * 1024
 const holdMs = 3
 
 /** Gathers messages by peer, and sends what gathered as one frame per peer and flush. Snapshots have a path of their own. */
-export class Outbox {
+export class RaftOutbox {
   readonly #transport: RaftTransport
   readonly #hooks: OutboxHooks
   readonly #clock: Clock
