@@ -168,7 +168,7 @@ const limitation = object({ cpuNanos: optional(natural), memoryBytes: optional(n
 
 const payloadRefs = array(object({ id: string, target: string }))
 
-const taskSpec: Reader<AssignedTask['spec']> = refine(
+const firstFields: Reader<AssignedTask['spec']> = refine(
   object({
     driver: string,
     command: array(string),
@@ -196,6 +196,13 @@ const taskSpec: Reader<AssignedTask['spec']> = refine(
     networks: spec.networks ?? [{ id: defaultNetwork.id, name: defaultNetwork.name }],
   }),
 )
+
+/** Fields from level 3 on are kept as the managers sent them: the digest of the table guards them against damage. */
+const taskSpec: Reader<AssignedTask['spec']> = (value, path) => {
+  const first = firstFields(value, path)
+  const stored = value as Partial<AssignedTask['spec']>
+  return { ...first, ...stored, limit: { ...first.limit, ...stored.limit } }
+}
 
 const assignedTask: Reader<AssignedTask> = object({
   id: string,

@@ -7,6 +7,7 @@ import { releaseLevel, releaseVersion } from '../base/version.js'
 import type { Cluster } from './cluster.js'
 import type { Op } from './command.js'
 import type { Node } from './node.js'
+import { levelOfSpec } from './spec-level.js'
 
 /** What a peer runs, and up to which level it understands a cluster. */
 export interface Software {
@@ -69,7 +70,10 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 }
 
 /** The level that an operation needs; the others are understood by all releases. */
-const levelNeeded: { readonly [Name in Op['op']]?: number } = { 'service.restart': 2, 'service.write': 2 }
+const levelNeeded: { readonly [Name in Op['op']]?: number } = {
+  'service.restart': 2,
+  'service.write': 2,
+}
 
 /**
  * Why these operations may not enter the log yet: a manager that does not know them would skip them and have other tables from then on.
@@ -80,7 +84,7 @@ export function refuseAbove(
   nodes: Iterable<Node>,
   ops: readonly Op[],
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
-  const needed = ops.reduce((level, { op }) => Math.max(level, levelNeeded[op] ?? 1), 1)
+  const needed = ops.reduce((level, op) => Math.max(level, levelNeeded[op.op] ?? 1, 'spec' in op ? levelOfSpec(op.spec) : 1), 1)
   if (needed <= levelOf(cluster)) return undefined
   const finding = findLevel(cluster, nodes)
   const because = finding.type === 'stay' ? finding.because : []

@@ -1,11 +1,20 @@
 /** What a user wishes for: the spec as it is stored, and the record around it. Defaults are filled by `resolveServiceSpec`. */
 
+import type { ContainerSettings } from './container.js'
+import type { HealthCheck } from './health.js'
+import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
 import type { PayloadRef } from './payload.js'
+import type { Port } from './port.js'
 
 export interface TaskTemplate {
   /** Runtime driver by name. Default 'process'. */
   readonly driver?: string
+  /** The container image, as `docker pull` takes it. */
+  readonly image?: string
+  readonly container?: ContainerSettings
+  readonly mounts?: readonly Mount[]
+  readonly health?: HealthCheck
   /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
   readonly command?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
@@ -75,14 +84,19 @@ export interface ServiceSpec {
   readonly mode?: { readonly replicas: number }
   readonly placement?: Placement
   readonly restart?: RestartPolicy
+  readonly ports?: readonly Port[]
 }
 
-/** A spec with every default filled in. */
+/** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
 export interface ResolvedServiceSpec {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
   readonly task: {
     readonly driver: string
+    readonly image?: string
+    readonly container?: ContainerSettings
+    readonly mounts?: readonly Mount[]
+    readonly health?: HealthCheck
     readonly command: readonly string[]
     readonly env: Readonly<Record<string, string>>
     readonly workingDir: string | undefined

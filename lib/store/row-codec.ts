@@ -14,27 +14,10 @@ import type { PayloadRef } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
 import { type Task, taskStates } from '../model/task.js'
-import {
-  anything,
-  array,
-  badMessage,
-  boolean,
-  bytes,
-  integer,
-  natural,
-  number,
-  oneOf,
-  type Reader,
-  record,
-  string,
-} from '../wire/decode.js'
+import { anything, array, badMessage, boolean, bytes, integer, natural, number, oneOf, string } from '../wire/decode.js'
+import { count, counts, type Form, fields, free, labels, list, listOr, maybe, openFields, plain, text, texts } from './forms.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, rowKinds } from './rows.js'
 import type { KeyValue } from './view.js'
-
-interface Form<T> {
-  pack(value: T): unknown
-  readonly unpack: Reader<T>
-}
 
 /** The row as plain data, for the codec of `wire`. */
 export function packRow({ kind, key, record: value }: Row): unknown {
@@ -58,73 +41,6 @@ function unpackRef(code: unknown, key: unknown, path: string): RowRef {
   return { kind, key: kind === 'task' || kind === 'request' ? natural(key, `${path}[1]`) : string(key, `${path}[1]`) }
 }
 
-/**
- * Fields in the order given, as an array; undefined as nil.
- * @param always So many fields are always written. Of those after them undefined ones at the end are left out, so that records which do not
- * use a newer field have the bytes that earlier versions give them.
- */
-function fields<T extends object>(
-  shape: { readonly [Key in keyof T]-?: Form<T[Key]> },
-  always = Number.POSITIVE_INFINITY,
-): Form<T> {
-  const entries = Object.entries(shape) as unknown as readonly [keyof T & string, Form<unknown>][]
-  return {
-    pack: (value) => {
-      let count = entries.length
-      while (count > always && value[entries[count - 1]![0]] === undefined) count--
-      return entries.slice(0, count).map(([key, form]) => form.pack(value[key]))
-    },
-    unpack: (value, path) => {
-      if (!Array.isArray(value)) throw badMessage(path, 'an array of fields', value)
-      const parts: readonly unknown[] = value
-      const result: Partial<T> = {}
-      for (const [index, [key, form]] of entries.entries()) {
-        result[key] = form.unpack(parts[index], `${path}.${key}`) as T[typeof key]
-      }
-      return result as T
-    },
-  }
-}
-
-function plain<T>(unpack: Reader<T>): Form<T> {
-  return { pack: (value) => value, unpack }
-}
-
-/** nil stands for undefined: not for values that may be null themselves. */
-function maybe<T>(form: Form<T>): Form<T | undefined> {
-  return {
-    pack: (value) => (value === undefined ? null : form.pack(value)),
-    unpack: (value, path) => (value === null || value === undefined ? undefined : form.unpack(value, path)),
-  }
-}
-
-function list<T>(form: Form<T>): Form<readonly T[]> {
-  return {
-    pack: (value) => value.map((item) => form.pack(item)),
-    unpack: (value, path) => array(form.unpack)(value, path),
-  }
-}
-
-/** A list that rows written by an earlier version do not have. */
-function listOr<T>(form: Form<T>, absent: readonly T[]): Form<readonly T[]> {
-  const { pack, unpack } = list(form)
-  return { pack, unpack: (value, path) => (value === undefined ? absent : unpack(value, path)) }
-}
-
-/** Anything a user may have written, null included. */
-const free: Form<unknown> = {
-  pack: (value) => (value === undefined ? [] : [value]),
-  unpack: (value, path) => {
-    if (Array.isArray(value) && value.length <= 1) return (value as readonly unknown[])[0]
-    throw badMessage(path, 'at most one value', value)
-  },
-}
-
-const text = plain(string)
-const count = plain(natural)
-const texts = plain(array(string))
-const counts = plain(array(natural))
-const labels = plain(record(string))
 // Checked before it was stored; its keys, and their order, are the user's.
 const userSpec = plain<ServiceSpec>((value, path) => {
   if (typeof value === 'object' && value !== null && 'name' in value && 'task' in value) return value as ServiceSpec
@@ -213,31 +129,31 @@ const serviceForm = fields<Service>(
   7,
 )
 
-const payloadRefForm = fields<PayloadRef>({ id: text, target: text })
+const payloadRefForm = openFields<PayloadRef>({ id: text, target: text })
 
-const networkRefForm = fields<NetworkRef>({ id: text, name: text })
+const networkRefForm = openFields<NetworkRef>({ id: text, name: text })
 
-const specForm = fields<ResolvedServiceSpec>({
+const specForm = openFields<ResolvedServiceSpec>({
   name: text,
   labels,
-  task: fields<ResolvedServiceSpec['task']>({
+  task: openFields<ResolvedServiceSpec['task']>({
     driver: text,
     command: texts,
     env: labels,
     workingDir: maybe(text),
     stopSignal: text,
     stopGraceMs: count,
-    reserve: fields<ResolvedServiceSpec['task']['reserve']>({ cpuNanos: count, memoryBytes: count }),
-    limit: fields<ResolvedServiceSpec['task']['limit']>({ cpuNanos: maybe(count), memoryBytes: maybe(count) }),
+    reserve: openFields<ResolvedServiceSpec['task']['reserve']>({ cpuNanos: count, memoryBytes: count }),
+    limit: openFields<ResolvedServiceSpec['task']['limit']>({ cpuNanos: maybe(count), memoryBytes: maybe(count) }),
     options: free,
     secrets: listOr(payloadRefForm, []),
     configs: listOr(payloadRefForm, []),
     networks: listOr(networkRefForm, [{ id: defaultNetwork.id, name: defaultNetwork.name }]),
     selfFenceAfterMs: maybe(count),
   }),
-  mode: fields<ResolvedServiceSpec['mode']>({ replicas: count }),
-  placement: fields<ResolvedServiceSpec['placement']>({ constraints: texts, spread: texts, maxPerNode: count }),
-  restart: fields<ResolvedServiceSpec['restart']>({
+  mode: openFields<ResolvedServiceSpec['mode']>({ replicas: count }),
+  placement: openFields<ResolvedServiceSpec['placement']>({ constraints: texts, spread: texts, maxPerNode: count }),
+  restart: openFields<ResolvedServiceSpec['restart']>({
     when: plain(oneOf('any', 'on-failure', 'none')),
     delayMs: count,
     attemptsMax: count,

@@ -1,0 +1,39 @@
+/** Settings of a task that only a container has. What is left out is as the image or the engine says. */
+
+export interface ContainerSettings {
+  /** Replaces the image's entrypoint; an empty list takes it away. `task.command` holds its arguments. */
+  readonly entrypoint?: readonly string[]
+  /** `name`, `uid` or `uid:gid`. */
+  readonly user?: string
+  readonly groups?: readonly string[]
+  /** May hold templates such as `{{.Task.Slot}}`. */
+  readonly hostname?: string
+  readonly labels?: Readonly<Record<string, string>>
+  /** `linux/arm64` and the like. */
+  readonly platform?: string
+  readonly init?: boolean
+  readonly tty?: boolean
+  readonly openStdin?: boolean
+  readonly readOnly?: boolean
+  /** Runs only on nodes whose operator allows it. */
+  readonly privileged?: boolean
+  readonly capAdd?: readonly string[]
+  readonly capDrop?: readonly string[]
+  readonly securityOptions?: readonly string[]
+  readonly sysctls?: Readonly<Record<string, string>>
+  readonly ulimits?: Readonly<Record<string, { readonly soft: number; readonly hard: number }>>
+  /** Entries of /etc/hosts, each `name:address`. */
+  readonly hosts?: readonly string[]
+  readonly dns?: {
+    readonly servers?: readonly string[]
+    readonly search?: readonly string[]
+    readonly options?: readonly string[]
+  }
+  /** Each `/dev/on-host[:/dev/in-container[:rwm]]`. */
+  readonly devices?: readonly string[]
+  readonly shmBytes?: number
+  readonly oomScoreAdj?: number
+  readonly logging?: { readonly driver?: string; readonly options?: Readonly<Record<string, string>> }
+  /** Further names of the service, by the name of the network on which they hold. */
+  readonly aliases?: Readonly<Record<string, readonly string[]>>
+}

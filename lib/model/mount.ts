@@ -1,0 +1,35 @@
+/** Storage that a container sees at a path. `source` and `target` may hold templates such as `{{.Task.Slot}}`. */
+
+export type Mount = VolumeMount | BindMount | TmpfsMount
+
+export interface VolumeMount {
+  readonly type: 'volume'
+  /** The volume's name. Left out: an anonymous volume, which is removed with its task. */
+  readonly source?: string
+  readonly target: string
+  readonly readOnly?: boolean
+  /** Do not fill a new volume with the image's files at `target`. */
+  readonly noCopy?: boolean
+  readonly labels?: Readonly<Record<string, string>>
+  /** The engine's volume driver. Default 'local'. */
+  readonly driver?: string
+  readonly driverOptions?: Readonly<Record<string, string>>
+}
+
+export interface BindMount {
+  readonly type: 'bind'
+  /** An absolute path that exists on the node. */
+  readonly source: string
+  readonly target: string
+  readonly readOnly?: boolean
+  readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
+}
+
+export interface TmpfsMount {
+  readonly type: 'tmpfs'
+  readonly target: string
+  readonly readOnly?: boolean
+  readonly sizeBytes?: number
+  /** Permission bits, such as 0o1777. */
+  readonly mode?: number
+}
