@@ -1,4 +1,4 @@
-/** The rows of a backup → the first tables of a new cluster. Pure, but for the ids that it draws. */
+/** Builds the initial tables of a new cluster from the rows of a backup. Pure, except for generating ids. */
 import { SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
@@ -17,7 +17,7 @@ export interface Founder {
   readonly cluster: string
   readonly access: Access
   readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
-  /** The value of a secret under the new cluster's data key. */
+  /** Seals a secret's value with the new cluster's data key. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
   /** Milliseconds since 1970. */
   readonly nowMs: number
@@ -26,12 +26,12 @@ export interface Founder {
 }
 
 /**
- * Every version of the old cluster, also of what it wrote after the backup, must lie below those of the new one: clients use versions as
- * fences. So many entries are left out: at a thousand writes a second more than two years. Larger: past 2^40 the places that `store/watch` gives
- * to the changes of one command would fall together.
+ * Minimum gap between the old and the new cluster's log indexes: over two years at 1,000 writes a second. Clients use versions as
+ * fencing tokens, so new versions must exceed all old ones, including those written after the backup. Past 2^40, the positions
+ * that `store/watch` assigns to the changes of one command would collide.
  */
 const leastJump = 2 ** 36
-/** The old cluster may have gone on until now. No log takes in entries faster than this. */
+/** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
 const entriesPerMs = 20
 
 /** How far the log of the new cluster begins above the old one's. */
@@ -41,8 +41,8 @@ export function indexJump({ created }: Pick<BackupHead, 'created'>, nowMs: numbe
 }
 
 /**
- * Services, keys, secrets, configs, networks and settings as they were, under higher versions. A node that had labels or another availability gets
- * a record of its name that waits for it: see `model/restored-node`.
+ * Restores services, keys, secrets, configs, networks and settings with higher versions. A node with labels or a non-default
+ * availability gets a placeholder record under its name: see `model/restored-node`.
  */
 export class FoundedTables {
   readonly #founder: Founder
@@ -65,7 +65,11 @@ export class FoundedTables {
     else this.#tables.write(movedUp(row, this.#jump, this.#founder))
   }
 
-  /** After the last row. @param file for messages. @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows do not hold together */
+  /**
+   * Call after the last row.
+   * @param file Used in error messages.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
+   */
   finish(file: string): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
     const ops = foundingOps(this.#settings, this.#nodes, this.#founder)
@@ -78,7 +82,7 @@ export class FoundedTables {
   }
 }
 
-/** The order of versions stays, and equal ones stay equal. */
+/** Adds `jump` to the row's version, which preserves the order of versions. */
 function movedUp(row: Row, jump: number, { sealSecret }: Founder): Row {
   if (row.record === undefined) return row
   switch (row.kind) {
@@ -116,7 +120,7 @@ function foundingOps(
   ]
 }
 
-/** As a worker that kept nothing and is gone: the next node of its name takes its place. */
+/** The placeholder is an ephemeral worker that is down, so the next node with the same name replaces it. */
 function waitingNode({ name, labels, availability }: Node, id: string): readonly Op[] {
   return [
     { op: 'node.create', id, name, role: 'worker', raftId: undefined, availability, labels, address: '', isEphemeral: true },

@@ -1,9 +1,9 @@
 /**
- * The first bytes of a backup: one line of text, so that `head -n 1` says what the file is.
+ * The backup header: one line of text, so that `head -n 1` identifies the file.
  *
- *     skein backup FORMAT CRC32 {"release":…,"level":…,"cluster":…,"created":…,"index":…,"salt":…}   spaces up to 512 bytes, newline
+ *     skein backup FORMAT CRC32 {"release":…,"level":…,"cluster":…,"created":…,"index":…,"salt":…}
  *
- * It lies open. The seal of every piece covers it, so a changed head opens nothing.
+ * The line is padded with spaces to 512 bytes, newline included. The header is not encrypted, but every piece authenticates it.
  */
 import { crc32 } from 'node:zlib'
 import { assert } from '../base/assert.js'
@@ -16,16 +16,16 @@ const title = 'skein backup '
 const formatVersion = 1
 
 export interface BackupHead {
-  /** Release of the manager that wrote it. */
+  /** Release of the manager that wrote the backup. */
   readonly release: string
   /** See `model/level`: a release that does not understand this level does not understand the rows. */
   readonly level: number
   readonly cluster: string
   /** ISO 8601, by the clock of the manager that wrote it. */
   readonly created: string
-  /** Raft index of the last entry that it holds. */
+  /** Raft index of the last entry included in the backup. */
   readonly index: number
-  /** Of the passphrase's key; base64. */
+  /** Salt for deriving the key from the passphrase, in base64. */
   readonly salt: string
 }
 

@@ -1,4 +1,4 @@
-/** Which rows of the tables a backup keeps, and what of them. Pure. */
+/** Selects the rows and fields that go into a backup. Pure. */
 import type { Cluster } from '../model/cluster.js'
 import { holdLabel } from '../model/level.js'
 import type { Node } from '../model/node.js'
@@ -6,10 +6,10 @@ import type { Secret } from '../model/secret.js'
 import { type Row, splitKey } from '../store/rows.js'
 
 /**
- * What a new cluster can be founded from: services with their present spec, keys, secrets, configs, networks, settings, and what operators said
- * of nodes. Tasks, certificates, tokens, roots and answered requests are of the old cluster alone.
- * @param rows in the order of a snapshot: services come before what belongs to them
- * @param openSecret the value of a secret, in clear: the backup has a seal of its own
+ * Yields services with their current spec, keys, secrets, configs, networks, settings, and node labels and availability. Tasks,
+ * certificates, tokens, roots and answered requests only apply to the old cluster and are dropped.
+ * @param rows In snapshot order: a service comes before its dependent rows.
+ * @param openSecret Returns a secret's plaintext. The backup is sealed with its own key.
  */
 export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => Uint8Array): Generator<Row> {
   const specVersions = new Map<string, number>()
@@ -33,7 +33,7 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => U
         if (specVersions.get(service) === version) yield row
         break
       }
-      // Without them a task of the new cluster would have the id of one of the old.
+      // Without the slot rows, the new cluster would reuse task ids of the old cluster.
       case 'slot':
         if (specVersions.has(splitKey(row.key)[0])) yield row
         break
@@ -60,12 +60,12 @@ function settingsOf({ id, createdAtMs, settings, version, level }: Cluster): Clu
   return { id, createdAtMs, access, settings, version, level, ...lists }
 }
 
-/** Undefined of a node that nobody gave labels or another availability. */
+/** The node's operator-set fields. Undefined if the node is active and has no labels. */
 function wordOfOperators(node: Node): Node | undefined {
   const { id, name, role, createdAtMs, stateAtMs, version, isOwnAvailability } = node
-  // A node that drains itself for a stop takes that back when it starts again; in the new cluster it could not.
+  // A node that drained itself for a stop reactivates itself on restart. In the new cluster it could not.
   const availability = isOwnAvailability === true ? 'active' : node.availability
-  // It is about releases of the old cluster's managers.
+  // The hold label only concerns the releases of the old cluster's managers.
   const labels = Object.fromEntries(Object.entries(node.labels).filter(([key]) => key !== holdLabel))
   if (availability === 'active' && Object.keys(labels).length === 0) return undefined
   const nothing = { raftId: undefined, certificate: undefined, description: undefined, becoming: undefined }

@@ -14,7 +14,7 @@ import { headBytes } from './head.js'
 
 const frameBytes = 8
 const endFlag = 1
-/** Above the largest row with what is gathered before it: a damaged length must not make the reader wait for gigabytes. */
+/** Exceeds the largest row plus the rows batched before it. A corrupt length must not make the reader wait for gigabytes. */
 const pieceBytesMax = 8 * 1024 * 1024
 
 export class PieceWriter {
@@ -53,7 +53,10 @@ export class PieceReader {
     this.#file = file
   }
 
-  /** The pieces that are whole now, opened. @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED (another passphrase) */
+  /**
+   * Yields the decrypted pieces that this chunk completes.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED (wrong passphrase)
+   */
   *push(chunk: Uint8Array): Generator<Uint8Array> {
     const bytes = concatBytes([this.#pending, chunk])
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -74,7 +77,7 @@ export class PieceReader {
     if (this.#isOver && at < bytes.length) throw changedAt(this.#file, this.#offset)
   }
 
-  /** There is no more. @throws {SkeinError} ERR_SKEIN_CORRUPT when the last piece has not come */
+  /** Call at the end of the file. @throws {SkeinError} ERR_SKEIN_CORRUPT when the last piece is missing */
   finish(): void {
     if (!this.#isOver) throw cutShort(this.#file, this.#offset + this.#pending.length)
   }

@@ -24,17 +24,20 @@ export class BackupReader {
     this.#file = file
   }
 
-  /** What follows the head, however it is cut. @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED (another passphrase) */
+  /**
+   * Takes the bytes after the header, in chunks of any size.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED (wrong passphrase)
+   */
   *push(chunk: Uint8Array): Generator<Row> {
     for (const piece of this.#pieces.push(chunk)) if (piece.length > 0) yield* this.#rowsIn(piece)
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_CORRUPT when more should have come */
+  /** @throws {SkeinError} ERR_SKEIN_CORRUPT when the backup is truncated */
   finish(): void {
     this.#pieces.finish()
   }
 
-  /** The seal held: only a release with other rows under the same level could have written what does not decode. */
+  /** The piece is authenticated, so decoding fails only if a release changed the row format without raising the level. */
   #rowsIn(piece: Uint8Array): readonly Row[] {
     try {
       const packed = array(bytes)(decode(piece, piecesMaxBytes), 'rows')

@@ -12,8 +12,8 @@ import { keptRows } from './kept-rows.js'
 import { PieceWriter } from './pieces.js'
 
 /**
- * Rows are gathered until they are this long. Larger: longer turns of the event loop, and more memory for each reader. Smaller: more
- * seals and messages.
+ * Rows are batched up to this size. Larger pieces block the event loop longer and cost readers more memory. Smaller pieces need
+ * more seals and messages.
  */
 const pieceBytes = 128 * 1024
 
@@ -28,7 +28,7 @@ export interface BackupSource {
   openSecret(secret: Secret): Uint8Array
 }
 
-/** The file in pieces of some 128 KiB, or of one row that is larger. Each is made when it is asked for. */
+/** Lazily yields the file in pieces of about 128 KiB. A large row makes a larger piece. */
 export function* backupBytes(
   { cluster, index, rows, nowMs, openSecret }: BackupSource,
   { salt, key }: PassphraseKey,

@@ -1,6 +1,6 @@
 /**
- * The cluster's certificate authority: roots and tokens as the replicated record holds them, and what its leader does with them.
- * Any manager can: what is secret in the record is sealed with the data key, which every manager has and no worker.
+ * The cluster's certificate authority: operations on the roots and tokens in the replicated access record. Any manager can run
+ * them. The record's secrets are sealed with the data key, which only managers have.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { assert } from '../base/assert.js'
@@ -28,20 +28,20 @@ import type { Trust } from './trust.js'
 
 /** Milliseconds. */
 export const lifetimes = {
-  /** Before the present: clocks of a cluster may differ by this much. */
+  /** Certificates are backdated by this much, to allow for clock skew. */
   backdateMs: 3_600_000,
   nodeMs: 90 * 86_400_000,
-  /** Of a worker that keeps nothing. Each start has another id, and the cluster remembers whom to refuse for so long. */
+  /** For an ephemeral worker. Each start has a new id, and the cluster must remember removed ids for this long. */
   ephemeralMs: 14 * 86_400_000,
-  /** An operator's or an app's: it asks again with its token, and that may have been rotated meanwhile. */
+  /** For an operator or app. Short, because the client must then present its token again, which may have been rotated. */
   clientMs: 12 * 3_600_000,
-  /** What a manager makes for itself when its own has ended: until it is renewed. */
+  /** For the temporary certificate that a manager issues to itself after expiry, until it can renew. */
   stopgapMs: 12 * 3_600_000,
 } as const
 
-/** Revoked tokens the cluster remembers, to tell them from mistaken ones. */
+/** Number of revoked tokens remembered, to distinguish them from wrong tokens. */
 const revokedKept = 16
-/** Retired roots kept: members that slept through no more rotations than this find back by themselves. */
+/** Number of retired roots kept. A member that missed at most this many rotations can still renew. */
 const retiredKept = 4
 
 /** What an authority needs besides the record. */
@@ -53,9 +53,9 @@ export interface AuthorityWorld {
 }
 
 /**
- * The first record: one root, two tokens.
- * @param random must be unguessable.
- * @param before of a founding token: it certifies the root, so that the token's bearers can follow, and is retired from the beginning.
+ * Creates the initial access record: one root and two tokens.
+ * @param random Must be unguessable.
+ * @param before The founding token's root. It cross-signs the new root for the token's holders, and starts out retired.
  */
 export async function foundAccess(world: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
   const root = await makeRoot(world, random, before?.issuer)
@@ -95,7 +95,7 @@ export function issuingRoot({ roots }: Access): Root {
   return root
 }
 
-/** What the record lets members believe in. */
+/** The trust data that members derive from the access record. */
 export function trustOf(cluster: string, { roots }: Access): Extract<Trust, { type: 'roots' }> {
   const of = (state: Root['state']): Uint8Array[] =>
     roots.filter((root) => root.state === state).map(({ certificate }) => certificate)
@@ -112,7 +112,7 @@ export function tokenSecret(
   return Buffer.from(unseal(dataKey, tokenPurpose(cluster, role), tokens[role])).toString()
 }
 
-/** Undefined when it is the role's present secret, else what is wrong with it. */
+/** Returns undefined if `secret` is the role's current secret, otherwise an error with the reason. */
 export function checkSecret(
   access: Access,
   world: Pick<AuthorityWorld, 'cluster' | 'dataKey'>,
@@ -120,7 +120,7 @@ export function checkSecret(
   secret: string,
 ): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined {
   const other = role === 'manager' ? 'worker' : 'manager'
-  // All are compared whatever comes out: how long it takes says nothing.
+  // Always run every comparison, so that timing reveals nothing.
   const fits = secretsEqual(tokenSecret(access, world, role), secret)
   const fitsOther = secretsEqual(tokenSecret(access, world, other), secret)
   const wasRevoked = access.revoked.includes(fingerprintOfSecret(secret))
@@ -131,7 +131,7 @@ export function checkSecret(
   return badSecret('secret', `the secret is not that of the ${role} token; ${again}`)
 }
 
-/** The record with a new secret for this role; whoever has joined stays. */
+/** Returns the record with a new secret for this role. Nodes that have already joined are unaffected. */
 export function rotateToken(access: Access, world: AuthorityWorld, role: TokenRole, random: Random): Access {
   const old = fingerprintOfSecret(tokenSecret(access, world, role))
   return {
@@ -142,8 +142,8 @@ export function rotateToken(access: Access, world: AuthorityWorld, role: TokenRo
 }
 
 /**
- * The record with a new root that issues from now on, certified by the one before, which stays trusted, and with a new manager's token:
- * by the old one a thief would get an operator's certificate of the new root.
+ * Adds a new issuing root, cross-signed by the previous root, which stays trusted. Also rotates the manager token: otherwise a
+ * stolen token would obtain an operator certificate from the new root.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
  */
 export async function addRoot(access: Access, world: AuthorityWorld, random: Random): Promise<Access> {
@@ -156,7 +156,7 @@ export async function addRoot(access: Access, world: AuthorityWorld, random: Ran
     )
   }
   const root = await makeRoot(world, random, issuerOf(before, world))
-  // Only one root can issue: the key of the other is of no further use, and is gone from the record.
+  // Only one root issues certificates, so drop the previous root's key.
   const roots = [root, ...access.roots.map((each) => ({ ...each, key: undefined }))]
   return { ...rotateToken(access, world, 'manager', random), roots }
 }

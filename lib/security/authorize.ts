@@ -1,11 +1,7 @@
 import { SkeinError } from '../base/errors.js'
 import type { Identity, LinkRole } from './identity.js'
 
-/**
- * How far a role may go with a verb.
- * - `any`: whatever it names.
- * - `own`: only on its own node.
- */
+/** The scope in which a role may call a verb: on `any` target, or only on its `own` node. */
 export type Reach = 'any' | 'own'
 
 type Row = Partial<Readonly<Record<LinkRole, Reach>>>
@@ -17,8 +13,9 @@ const peers: Row = { manager: 'any', worker: 'any' }
 const managers: Row = { manager: 'any' }
 
 /**
- * Who may call what over a link: verb → role → how far. What is not here, nobody may.
- * A worker's key is on a machine that runs other people's tasks: it reads, coordinates, and says what its own node does. It never operates.
+ * Permissions for calls over a link: verb → role → scope. Anything not listed is denied.
+ * A worker's key shares a machine with untrusted tasks. So a worker may read, use the key-value store and report on its own node,
+ * but never operate the cluster.
  */
 export const permissions: Readonly<Record<string, Row>> = {
   // Newcomers, and members that ask for another certificate.
@@ -55,9 +52,9 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.services.scale': operators,
   'control.services.restart': operators,
   'control.services.remove': operators,
-  // A worker knows the endpoints of the networks its own tasks are on, and asks for no others.
+  // A worker only learns the endpoints of networks that its own tasks are on.
   'control.services.endpoints': operators,
-  // A worker reads no secret or config by asking: what its tasks need comes with their assignments.
+  // A worker cannot request secrets or configs. It receives those its tasks need with the assignments.
   'control.secrets.create': operators,
   'control.secrets.get': operators,
   'control.secrets.list': operators,
@@ -70,7 +67,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.configs.remove': operators,
   'control.networks.create': operators,
   'control.networks.remove': operators,
-  // A worker may say so of its node, and take back only its own word: the record knows whose it was.
+  // A worker may set its own availability, but cannot undo an operator's change. The record tracks who set it.
   'control.nodes.availability': ownNode,
   'control.nodes.label': operators,
   'control.nodes.role': operators,
@@ -81,13 +78,13 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.ca.show': everybody,
   'control.ca.rotate': operators,
 
-  // A worker's session with any manager; the node is the link's, never the payload's.
+  // A worker's session with any manager. The node id comes from the link, never from the payload.
   'session.open': peers,
   'session.beat': peers,
   'session.assignments': peers,
   'session.report': peers,
   'session.leave': peers,
-  // The same, as a manager that does not lead passes it on: it vouches for whose words they are.
+  // Session calls relayed by a follower, which vouches for the worker's identity.
   'relay.open': managers,
   'relay.beats': managers,
   'relay.assignments': managers,
@@ -99,17 +96,17 @@ export const permissions: Readonly<Record<string, Row>> = {
   'raft.snapshot': managers,
 }
 
-/** How far this role may go with the verb, else the refusal with its remedy. */
+/** Returns the role's scope for the verb, or an error that includes the remedy. */
 export function authorize(role: LinkRole, verb: string): Reach | SkeinError<'ERR_SKEIN_FORBIDDEN'> {
   const row = Object.hasOwn(permissions, verb) ? permissions[verb] : undefined
   return row?.[role] ?? forbidden(role, verb)
 }
 
 /**
- * Whether an end of this role is asked at all, by one that is `asker`. What a manager is told or answers moves the asker: secrets, roots, assignments. Of others
- * only their own node's logs are asked, where managers are, and what a worker passes on under its own key, which opens nothing to it.
- * @returns why not; ERR_SKEIN_NOT_LEADER, as an honest worker would say, sends the asker on to a manager, ERR_SKEIN_FORBIDDEN where that
- * would not help it either
+ * Checks whether a caller with role `asker` may send this verb to a peer with `role`. Calls to managers carry secrets, roots and
+ * assignments, so no other peer may receive them. Other peers are only asked for their logs, for manager addresses, and for verbs
+ * that a worker may call anyway.
+ * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
 export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): SkeinError | undefined {
   if (role === 'manager' || verb === 'agent.logs' || verb === 'join.managers') return undefined
@@ -118,7 +115,7 @@ export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): Skei
     if (own instanceof SkeinError) return own
     const reach = authorize(role, verb)
     if (reach instanceof SkeinError) return reach
-    // What it may of its own node it would ask in its own name.
+    // The worker forwards under its own identity, so an `own` verb would be authorized for the wrong node.
     if (reach === 'any') return undefined
   }
   const remedy = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
@@ -126,7 +123,7 @@ export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): Skei
   return new SkeinError('ERR_SKEIN_NOT_LEADER', words, { leader: undefined })
 }
 
-/** For a verb that names a node: refuses one who may only act on its own. */
+/** Authorizes a verb that targets a node. A caller with scope `own` may only target itself. */
 export function authorizeNode(
   { role, node }: Identity,
   verb: string,
@@ -151,7 +148,7 @@ const remedies: Readonly<Record<LinkRole, string>> = {
   operator: 'this verb is for peers',
   worker:
     'its key reads, uses keys and acts on its own node: call this on a manager’s peer, or connect() with the manager’s join string',
-  // Who asks by a worker's directory has this role as well, and gave no join string.
+  // A client that connects through a worker's directory also has this role, and gave no join string.
   app:
     'a worker’s directory or join string lets one read and use keys: ask a manager, by --dir of a manager, ' +
     'or by --connect or connect() with the manager’s join string',

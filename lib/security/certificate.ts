@@ -9,7 +9,7 @@ import * as der from './der.js'
 import { type CertifiedRole, certifiedRoles } from './identity.js'
 import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 
-/** What a certificate says of whom it was made for. */
+/** The holder of a certificate. */
 export interface Subject {
   readonly cluster: string
   readonly role: CertifiedRole
@@ -23,11 +23,11 @@ export interface Validity {
   readonly notAfterMs: number
 }
 
-/** Whoever signs: a root's name and key. */
+/** The name and key of the root that signs. */
 export interface Issuer {
   readonly name: RootName
   readonly keys: KeyPair
-  /** In place of Node's own: r and s, 64 bytes. */
+  /** Replaces Node's signing function. Returns r and s, 64 bytes. */
   readonly sign?: (body: Uint8Array) => Uint8Array
 }
 
@@ -37,12 +37,12 @@ export interface RootName {
   readonly id: string
 }
 
-/** A certificate that was read; its signature is not checked by reading. */
+/** A parsed certificate. Parsing does not verify the signature. */
 export interface ReadCertificate extends Validity {
   readonly der: Uint8Array
   readonly x509: X509Certificate
   readonly subject: { readonly cluster: string; readonly unit: string; readonly name: string }
-  /** Of its public key. */
+  /** Fingerprint of the public key. */
   readonly fingerprint: string
 }
 
@@ -68,7 +68,7 @@ const oids = {
 const rootUnit = 'root'
 const roleSet: ReadonlySet<string> = new Set(certifiedRoles)
 
-/** The certificate of a node or client: it may begin and take TLS connections, and sign nothing. @param serial 16 random bytes. */
+/** Issues a node or client certificate, valid for both ends of TLS but not as a CA. @param serial 16 random bytes. */
 export function issueCertificate(
   issuer: Issuer,
   subject: Subject,
@@ -86,12 +86,12 @@ export function issueCertificate(
 }
 
 /**
- * Of every root: until it is rotated out. No clock has a word in it: one that is days ahead while a root is made would lock everybody out for
- * as long, with no root left to mend it by.
+ * Every root has this fixed validity and ends only by rotation. If validity came from the clock, a clock running days ahead would
+ * lock everyone out for those days, with no valid root left for a repair.
  */
 export const rootValidity: Validity = { notBeforeMs: Date.UTC(2020, 0, 1), notAfterMs: Date.UTC(2120, 0, 1) }
 
-/** The certificate of a root's key: by itself, or by the root before it so that whoever trusts that one can follow. */
+/** Issues a root certificate: self-signed, or cross-signed by the previous root for peers that only trust that root. */
 export function issueRootCertificate(
   issuer: Issuer,
   root: RootName,
@@ -117,7 +117,7 @@ export function readCertificate(bytes: Uint8Array): ReadCertificate {
       subject: { cluster: fields.get('O') ?? '', unit: fields.get('OU') ?? '', name: fields.get('CN') ?? '' },
       notBeforeMs: Date.parse(x509.validFrom),
       notAfterMs: Date.parse(x509.validTo),
-      // Here, not later: the parser looks at the key only when asked, and may then refuse it.
+      // Read the key inside the `try`: Node parses it lazily and may throw.
       fingerprint: fingerprint(x509.publicKey.export({ format: 'der', type: 'spki' })),
     }
   } catch (cause) {
@@ -130,12 +130,12 @@ export function isIssuedBy(certificate: ReadCertificate, issuer: ReadCertificate
   return issuer.x509.ca && certificate.x509.checkIssued(issuer.x509) && certificate.x509.verify(issuer.x509.publicKey)
 }
 
-/** The role a certificate gives; undefined for a root, or an OU nobody knows. */
+/** The certificate's role. Undefined for a root or an unknown OU. */
 export function roleOf({ subject, x509 }: ReadCertificate): CertifiedRole | undefined {
   return !x509.ca && roleSet.has(subject.unit) ? (subject.unit as CertifiedRole) : undefined
 }
 
-/** What names a certificate in tokens and trust: SHA-256 of its bytes, in hex. */
+/** Identifies a certificate in tokens and trust data: SHA-256 of its bytes, in hex. */
 export function digestOf(certificate: Uint8Array): string {
   return createHash('sha256').update(certificate).digest('hex')
 }

@@ -1,4 +1,4 @@
-/** The keys of datagrams as the replicated record holds them: sealed, so that only managers can read them there. */
+/** Datagram keys in the replicated record. They are sealed, so that only managers can read them there. */
 import { randomBytes } from 'node:crypto'
 import type { Access } from '../model/access.js'
 import { type ClusterKey, foundKeyring, type Keyring, keyBytes, rotateKeyring } from '../model/keyring.js'
@@ -7,7 +7,7 @@ import { seal, unseal } from './seal.js'
 
 type Sealing = Pick<AuthorityWorld, 'cluster' | 'dataKey'>
 
-/** The record with its keys moved on one place, or with its first ones. @param removals nodes removed from the cluster so far */
+/** Rotates the record's keyring, or creates the first one. @param removals Number of nodes removed so far. */
 export function withNextKeyring(access: Access, world: AuthorityWorld, removals: number): Access {
   const { keyring } = access
   const next =
@@ -17,7 +17,7 @@ export function withNextKeyring(access: Access, world: AuthorityWorld, removals:
   return { ...access, keyring: eachKey(next, ({ id, secret }) => seal(world.dataKey, purposeOf(id, world), secret)) }
 }
 
-/** The keys themselves. @throws {SkeinError} ERR_SKEIN_CORRUPT when the data key is not the record's */
+/** Unseals the keys. @throws {SkeinError} ERR_SKEIN_CORRUPT when the data key is wrong */
 export function openKeyring(sealed: Keyring, world: Sealing): Keyring {
   return eachKey(sealed, ({ id, secret }) => unseal(world.dataKey, purposeOf(id, world), secret))
 }

@@ -1,4 +1,4 @@
-/** Who this process is on its links, and whom it believes; may be replaced while links are up. */
+/** This process's certificate and trusted roots. Both can be replaced while links are up. */
 import { createHash } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, toPem } from './certificate.js'
@@ -14,30 +14,30 @@ export interface OwnCertificate {
 }
 
 export interface CredentialsState {
-  /** Undefined before this process has one: it can dial as a newcomer, and take no links. */
+  /** Undefined until a certificate is issued. Until then the process can dial as a newcomer but cannot accept links. */
   readonly own: OwnCertificate | undefined
   readonly trust: Trust
 }
 
-/** TLS as links speak it: 1.3 alone; AES-128-GCM first, the fastest with AES in hardware. */
+/** Links use TLS 1.3 only. AES-128-GCM comes first because it is fastest with hardware AES. */
 export const tlsOptions = {
   minVersion: 'TLSv1.3',
   maxVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256',
   honorCipherOrder: true,
-  // Nobody believes these: `trust` judges. Without a list of its own a first context parses the hundred and more that Node brings along,
-  // a third of what it costs to load this library.
+  // `trust` verifies certificates, so this list is unused. Without it the first context parses Node's bundled roots, which is a
+  // third of this library's load time.
   ca: [] as string[],
 } satisfies SecureContextOptions
 
-/** What everybody meets who does not know the cluster: no certificate, so the handshake fails and tells nothing. */
+/** For diallers that do not know the cluster's server name. With no certificate, the handshake fails and reveals nothing. */
 export const strangersContext: SecureContext = createSecureContext(tlsOptions)
 
-/** The credentials of one process. Links made after `replace` use what is new; links that are up stay. */
+/** The credentials of one process. `replace` affects new links only. */
 export class Credentials {
-  /** Nodes that were managers and are none any more, as last heard; a manager's certificate of theirs counts no more. */
+  /** The last known set of demoted nodes. Their manager certificates no longer grant the manager role. */
   demoted: ReadonlySet<string> = new Set()
-  /** What the cluster's records say, while this process is a manager and has them. */
+  /** Checks a key against the node records, which are only available on a manager. */
   isOnRecord: KeyRecords = noRecords
   readonly #wallMs: () => number
   readonly #listeners = new Set<() => void>()
@@ -61,7 +61,7 @@ export class Credentials {
     for (const listener of [...this.#listeners]) listener()
   }
 
-  /** Tells every replacement from now on; returns the function that ends it. */
+  /** Calls `listener` after every `replace`. Returns a function that unsubscribes. */
   observe(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -71,7 +71,7 @@ export class Credentials {
     return this.#state
   }
 
-  /** The own certificate, read. */
+  /** This process's certificate, parsed. */
   get certificate(): ReadCertificate | undefined {
     return this.#own
   }
@@ -86,7 +86,7 @@ export class Credentials {
     return this.#state.trust.type === 'roots' ? this.#state.trust.roots[0] : undefined
   }
 
-  /** Whether the newest root known here issued the own certificate; if not it is to be renewed, whatever its age. */
+  /** Whether the newest known root issued this process's certificate. If not, renewal is due regardless of age. */
   get isOfNewestRoot(): boolean {
     const newest = this.newestRoot
     return this.#own === undefined || newest === undefined || isIssuedBy(this.#own, readCertificate(newest))
@@ -96,13 +96,13 @@ export class Credentials {
     return (this.#own?.subject.unit as LinkRole | undefined) ?? 'newcomer'
   }
 
-  /** What goes along with the own certificate: roots for whoever has only a digest, crosses for whoever knows only an older root. */
+  /** Sent with the certificate: roots for peers that only have a digest, cross-certificates for peers with an older root. */
   get chain(): readonly Uint8Array[] {
     const { trust } = this.#state
     return trust.type === 'roots' ? [...trust.roots, ...trust.crosses] : []
   }
 
-  /** The name to ask for when dialling: one that only somebody of the cluster, or with a token of it, can know. */
+  /** The TLS server name (SNI) for dialling. Only cluster members and token holders can derive it. */
   get serverName(): string {
     const { trust } = this.#state
     return trust.type === 'roots' ? nameOf('cluster', trust.cluster) : nameOf('root', trust.digest)
@@ -122,7 +122,7 @@ export class Credentials {
     return this.#context
   }
 
-  /** Who the other end is. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_OTHER_CLUSTER */
+  /** Identifies the other end of a link. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_OTHER_CLUSTER */
   identify(shown: Shown, theirSide: LinkSide): Identity {
     const identity = identify(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord)
     return identity.role === 'manager' && this.demoted.has(identity.node) ? { ...identity, role: 'demoted' } : identity
@@ -139,7 +139,7 @@ function makeContext(own: OwnCertificate | undefined): SecureContext {
   return createSecureContext({ ...tlsOptions, key, cert: toPem(own.certificate) })
 }
 
-/** A host name that says nothing by itself. */
+/** A hashed host name, which reveals nothing about the cluster. */
 function nameOf(kind: 'cluster' | 'root', text: string): string {
   return `${createHash('sha256').update(`skein ${kind} ${text}`).digest('hex').slice(0, 32)}.skein`
 }

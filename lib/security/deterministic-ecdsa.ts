@@ -1,7 +1,7 @@
 /**
- * ECDSA on P-256 with SHA-256 whose nonce follows from key and message: the same text signed by the same key gives the same bytes on
- * every machine. Only for the root that a founding token stands for, once per start; everything else is signed by Node itself.
- * Source: RFC 6979 §3.2; the one multiplication on the curve is Node's.
+ * Deterministic ECDSA on P-256 with SHA-256: the same key and message give the same signature on every machine. Used only for a
+ * founding token's root, once per start. Node signs everything else.
+ * Source: RFC 6979 §3.2. Node performs the curve multiplication.
  */
 import { createECDH, createHash, createHmac } from 'node:crypto'
 import { assert } from '../base/assert.js'
@@ -29,7 +29,7 @@ export function multiple(scalar: bigint): Buffer {
   return curve.getPublicKey()
 }
 
-/** 32 bytes, the highest first. */
+/** 32 bytes, big-endian. */
 export function toBytes(value: bigint): Buffer {
   return Buffer.from(value.toString(16).padStart(2 * bytesOfOrder, '0'), 'hex')
 }

@@ -1,6 +1,6 @@
 /**
- * What a founding token stands for: everything that strangers need to trust each other before there is a cluster follows from its
- * seed, the same on every machine. Its root certifies the cluster's first root and then issues nothing more.
+ * Derives a root from a founding token's seed, identically on every machine, so that founders can authenticate each other before
+ * the cluster exists. This root cross-signs the cluster's first root and issues nothing afterwards.
  */
 import { createPrivateKey, hkdfSync } from 'node:crypto'
 import { type Issuer, issueRootCertificate, rootValidity, serialBytes } from './certificate.js'
@@ -8,7 +8,7 @@ import { multiple, p256Order, signDeterministically, toBytes, toNumber } from '.
 import { keyPairOf } from './keys.js'
 
 export interface FoundingRoot {
-  /** Id of the cluster that is to be. */
+  /** Id of the future cluster. */
   readonly cluster: string
   readonly issuer: Issuer
   /** DER, signed by itself. */
@@ -48,7 +48,7 @@ function derive(seed: Uint8Array, purpose: string, length: number): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', seed, 'skein founding 1', purpose, length))
 }
 
-/** The last of the number's digits in base 36: even chances but for 2^-90. */
+/** The number's last `count` digits in base 36. The bias is at most 2^-90. */
 function letters(bytes: Uint8Array, count: number): string {
   return toNumber(bytes).toString(36).padStart(count, '0').slice(-count)
 }

@@ -1,11 +1,12 @@
 /**
- * What a process is to the cluster.
- * - `manager`, `worker`: a peer, by its node's certificate.
- * - `operator`: a person's or program's client that may do what operators do; `app`: one that may do what a worker's app may.
- * - `newcomer`: has no certificate yet; may only ask for one.
- * - `returning`: has one from a root retired while it was away, or an operator's from any but the newest root; may only ask for a new one.
- *   A manager whose key is on record is a manager still.
- * - `demoted`: has a manager's, and is none any more; may only ask for a new one.
+ * The role of a process on a link.
+ * - `manager`, `worker`: a peer with a node certificate.
+ * - `operator`: a client with operator rights.
+ * - `app`: a client with the rights of a worker's app.
+ * - `newcomer`: has no certificate yet and may only request one.
+ * - `returning`: has a certificate from a retired root (an operator: from any but the newest root) and may only renew.
+ *   A manager whose key is on record stays a `manager`.
+ * - `demoted`: a former manager that still has a manager certificate and may only renew.
  */
 export type LinkRole = 'manager' | 'worker' | 'operator' | 'app' | 'newcomer' | 'returning' | 'demoted'
 
@@ -19,22 +20,22 @@ export type TokenRole = 'manager' | 'worker'
 /** Which end of a link: who dialled, or who accepted. */
 export type LinkSide = 'dialler' | 'acceptor'
 
-/** Who the other end of a link is. Everything above the handshake goes by this and never asks how it was proved. */
+/** The authenticated other end of a link. Code above the handshake relies on this and never inspects certificates. */
 export interface Identity {
   /** Node id; '' for clients and newcomers. */
   readonly node: string
   readonly role: LinkRole
   readonly cluster: string
-  /** Fingerprint of the public key it proved to hold; '' for a newcomer. */
+  /** Fingerprint of the authenticated public key. Empty for a newcomer. */
   readonly key: string
 }
 
-/** Is no peer: somebody's program that asks. */
+/** True for a client program, as opposed to a peer. */
 export function isClient({ role }: Pick<Identity, 'role'>): boolean {
   return role === 'operator' || role === 'app'
 }
 
-/** Is a member of the cluster, by a certificate that is good for nothing but asking for the next one. */
+/** True for a member whose certificate only permits renewal. */
 export function mustRenew({ role }: Pick<Identity, 'role'>): boolean {
   return role === 'returning' || role === 'demoted'
 }

@@ -8,8 +8,8 @@ import type { TokenRole } from './identity.js'
 import type { Trust } from './trust.js'
 
 /**
- * What a join token says: `SKN-1-<digest of the root>-<m|w><secret><checksum>`. The digest pins the cluster's root: the
- * bearer says the secret only to somebody whose certificate that root has issued.
+ * A parsed join token: `SKN-1-<digest of the root>-<m|w><secret><checksum>`. The digest pins the cluster's root. The holder sends
+ * the secret only to a peer certified by that root.
  */
 export interface JoinToken {
   /** What the bearer may join as. */
@@ -17,11 +17,11 @@ export interface JoinToken {
   /** SHA-256 of the root's certificate, in hex. */
   readonly root: string
   readonly secret: string
-  /** Of a founding token: what root and secret follow from. It may also found the cluster it lets its bearer join. */
+  /** Founding tokens only: the seed from which root and secret are derived. The holder may also found the cluster. */
   readonly seed?: Uint8Array
 }
 
-/** What a join string says: `skein://TOKEN@host:port[,host:port]`. */
+/** A parsed join string: `skein://TOKEN@host:port[,host:port]`. */
 export interface Invitation {
   readonly token: JoinToken
   /** `host:port` of peers to ask, at least one. Names are looked up anew at every dial. */
@@ -45,7 +45,10 @@ export function makeSecret(random: Random): string {
   return secret
 }
 
-/** A new founding token: `SKN-F1-<seed><checksum>`. Whoever has it may found the cluster, and join it as a manager until that token is rotated. */
+/**
+ * Creates a founding token: `SKN-F1-<seed><checksum>`. The holder may found the cluster, and may join as a manager until the
+ * manager token is rotated.
+ */
 export function makeFoundingToken(seed: Uint8Array = randomBytes(foundingSeedBytes)): string {
   const body = `SKN-F1-${base36(seed)}`
   return body + checksumOf(body)
@@ -85,7 +88,7 @@ export function parseToken(given: string): JoinToken {
   return { role: letter === 'm' ? 'manager' : 'worker', root: digest, secret: last.slice(1, 1 + secretLength) }
 }
 
-/** A token has one case only, whatever it went through on its way: a QR code, a form that writes capitals. */
+/** Restores the token's canonical case, which a QR code or a form may have changed. */
 function inItsCase(token: string): string {
   return token.toLowerCase().replace(/^[^-]*(-[^-]*)?/, (prefixAndVersion) => prefixAndVersion.toUpperCase())
 }
@@ -106,8 +109,8 @@ function parseFoundingToken(text: string, body: string, more: string): JoinToken
 }
 
 /**
- * One wrong character, or two that changed places, can be found: with another one there the checksum fits. Once in some hundred times it
- * fits by chance as well, with one in another part: then nothing is said of where.
+ * Locates a wrong character or a swapped pair by trying corrections until the checksum matches. Once in a few hundred cases, a
+ * correction in another part also matches by chance. The error then names no location.
  */
 function mistyped(text: string, from: number, partAt: (at: number) => string): SkeinError {
   const [body, checksum] = [text.slice(0, -checksumLength), text.slice(-checksumLength)]
@@ -126,14 +129,14 @@ function mistyped(text: string, from: number, partAt: (at: number) => string): S
   return badPart('checksum', 'it does not fit the rest: characters of the token were mistyped; copy it again')
 }
 
-/** Whom the bearer of a token believes. */
+/** The trust data that a token gives its holder. */
 export function trustOfToken({ root, seed }: JoinToken): Trust {
   if (seed === undefined) return { type: 'pin', digest: root }
   const { cluster, certificate } = foundingRoot(seed)
   return { type: 'roots', cluster, roots: [certificate], retired: [], crosses: [] }
 }
 
-/** Whether two secrets are equal, in a time that says nothing about where they differ. */
+/** Compares two secrets in constant time. */
 export function secretsEqual(a: string, b: string): boolean {
   return timingSafeEqual(createHash('sha256').update(a).digest(), createHash('sha256').update(b).digest())
 }
@@ -162,13 +165,13 @@ export function parseJoinString(given: string): Invitation {
     .map(readAddress)
     .map(formatHostPort)
   const twice = addresses.find((address, index) => addresses.indexOf(address) !== index)
-  // Where founders are listed, a repetition stands where another one was meant, who would be waited for.
+  // In a list of founders, a duplicate is probably a typo for another address, and founding would wait for that peer.
   if (twice !== undefined && token.seed !== undefined)
     throw badPart('address', `${twice} stands there twice; name each of those who found the cluster once`)
   return { token, addresses: [...new Set(addresses)] }
 }
 
-/** As it comes out of files and chats: with white space or a byte-order mark around it, or in quotes. */
+/** Strips the white space, byte-order mark or quotes that files and chats add. */
 function unquoted(given: string): string {
   const text = given.trim()
   return /^(["']).*\1$/s.test(text) ? text.slice(1, -1).trim() : text

@@ -16,18 +16,18 @@ import type { Trust } from './trust.js'
 /** What the file holds. */
 export interface StoredKeys {
   readonly keys: KeyPair
-  /** DER; undefined until the node was taken in. */
+  /** DER. Undefined until the node has joined. */
   readonly certificate: Uint8Array | undefined
   readonly trust: Trust
   /** Managers only: unseals what is secret in the replicated record. */
   readonly dataKey: Uint8Array | undefined
   /** The first record of a cluster that is being founded, until it is written. */
   readonly founding: Access | undefined
-  /** What this peer promised to those it founds the cluster with, and the beginning they chose; until the first record is written. */
+  /** This peer's promise to the other founders, and the initial record they chose. Kept until that record is written. */
   readonly meeting?: Uint8Array | undefined
-  /** Node ids that are refused for ever, as last heard. */
+  /** The last known ids of removed nodes, which are refused permanently. */
   readonly removed?: readonly string[] | undefined
-  /** Nodes whose certificates as managers count no more, as last heard. */
+  /** The last known ids of demoted nodes, whose manager certificates are no longer honoured. */
   readonly demoted?: readonly string[] | undefined
 }
 
@@ -69,7 +69,7 @@ export class KeyStore {
   }
 
   /**
-   * Undefined when there are none yet.
+   * Returns undefined if the key file does not exist yet.
    * @throws {SkeinError} ERR_SKEIN_LOCKED (no passphrase, or a wrong one), ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
    */
   async read(passphrase: string | undefined): Promise<StoredKeys | undefined> {
@@ -90,7 +90,10 @@ export class KeyStore {
     return parse(plain, this.file)
   }
 
-  /** Writes under the lock the file was read with. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE (the disk is full) */
+  /**
+   * Writes the keys, sealed with the current passphrase if there is one.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE (the disk is full)
+   */
   async write(stored: StoredKeys): Promise<void> {
     const plain = Buffer.from(JSON.stringify(pack(stored)))
     const lock = this.#lock
@@ -112,7 +115,10 @@ export class KeyStore {
     return this.#lock !== undefined
   }
 
-  /** Everything written from now on is sealed with this passphrase; undefined: with none. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (an empty one) */
+  /**
+   * Sets the passphrase for later writes. Undefined turns sealing off.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (empty passphrase)
+   */
   async setPassphrase(passphrase: string | undefined): Promise<void> {
     if (passphrase === '') {
       const words = 'passphrase: got an empty one, which protects nothing; give another, or none'
@@ -144,14 +150,14 @@ export class KeyStore {
       if (form.format === 1 && typeof form.body === 'string' && ['string', 'undefined'].includes(typeof form.salt))
         return form as FileForm
     } catch {
-      // Said below, the same for text that is no JSON.
+      // Invalid JSON is reported below, like any other corruption.
     }
     throw corrupt(this.file)
   }
 
   #locked(tried: boolean): SkeinError<'ERR_SKEIN_LOCKED'> {
     const what = tried ? 'this passphrase does not open them (or the file is damaged)' : 'they are sealed with a passphrase'
-    // Who tried a wrong one may be taking the lock off just now.
+    // Do not suggest `skein unlock` after a wrong passphrase: the user may be running that very command.
     const remedy = tried
       ? 'give the right one (option `passphrase`, env SKEIN_PASSPHRASE)'
       : `give the passphrase (option \`passphrase\`, env SKEIN_PASSPHRASE), or take the lock off with \`skein unlock --dir ${this.#dir}\``
@@ -241,7 +247,7 @@ function parseAccess({ roots, tokens, revoked }: ReturnType<typeof packAccess>):
     })),
     tokens: { manager: bytes(tokens.manager), worker: bytes(tokens.worker) },
     revoked,
-    keyring: undefined, // the first leader makes it, once there is a record
+    keyring: undefined, // the first leader creates the keyring
   }
 }
 

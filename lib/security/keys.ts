@@ -45,7 +45,7 @@ export function checkPublicKey(spki: Uint8Array, path = 'publicKey'): Uint8Array
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected a P-256 public key (SPKI, uncompressed)`, { path })
 }
 
-/** What names a public key: SHA-256 of its SPKI, in hex. */
+/** Identifies a public key: SHA-256 of its SPKI, in hex. */
 export function fingerprint(spki: Uint8Array): string {
   return createHash('sha256').update(spki).digest('hex')
 }
@@ -67,7 +67,7 @@ export function verifyBytes(spki: Uint8Array, bytes: Uint8Array, signature: Uint
     const key = createPublicKey({ key: Buffer.from(checkPublicKey(spki)), format: 'der', type: 'spki' })
     return verify('sha256', bytes, { key, dsaEncoding: 'ieee-p1363' }, signature)
   } catch {
-    return false // not a key at all: it proves nothing
+    return false // an invalid key proves nothing
   }
 }
 

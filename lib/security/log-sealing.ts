@@ -1,6 +1,6 @@
 import { isSealed, RecordSealer, type RecordSealing } from './record-sealer.js'
 
-/** Commands of the raft log at rest. What was written before commands were sealed opens as it is. */
+/** Encrypts Raft log commands at rest. Unsealed commands in older logs pass through unchanged. */
 export class LogSealing {
   readonly #sealer: RecordSealer
 
@@ -12,7 +12,7 @@ export class LogSealing {
     return this.#sealer.seal(command)
   }
 
-  /** @param index Of its entry. @throws {SkeinError} ERR_SKEIN_CORRUPT */
+  /** @param index The entry's log index. @throws {SkeinError} ERR_SKEIN_CORRUPT */
   open(data: Uint8Array, index: number): Uint8Array {
     return isSealed(data) ? this.#sealer.open(data, `entry ${index} of the raft log`) : data
   }

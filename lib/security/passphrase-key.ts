@@ -4,15 +4,15 @@ import { SkeinError } from '../base/errors.js'
 import { sealKeyBytes } from './seal.js'
 
 export interface PassphraseKey {
-  /** Not secret: lies beside what the key seals. */
+  /** The salt is not secret and is stored with the ciphertext. */
   readonly salt: Uint8Array
   readonly key: Uint8Array
 }
 
 export const passphraseSaltBytes = 16
 /**
- * Half a second and 128 MiB for each guess. Four times what a peer's own keys take (`key-store`): those are read at each start and stay on
- * their machine, a backup is copied to other places and kept for years.
+ * Each guess costs half a second and 128 MiB, four times as much as in `key-store`. A peer's keys are read at every start and
+ * stay on one machine, whereas a backup is copied around and kept for years.
  */
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 192 * 1024 * 1024 }
 

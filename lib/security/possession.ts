@@ -21,7 +21,7 @@ export function checkPossession(claim: PossessionClaim, proof: Uint8Array): bool
   return claim.binding.length === bindingBytes && verifyBytes(claim.publicKey, bytesOf(claim), proof)
 }
 
-/** Each part with its length: no two claims run together into the same bytes. */
+/** Each part is length-prefixed, so that different claims never encode to the same bytes. */
 function bytesOf({ purpose, id, publicKey, binding }: PossessionClaim): Uint8Array {
   const parts = ['skein possession 1', purpose, id, publicKey, binding].map((part) => {
     const bytes = Buffer.from(part)

@@ -1,17 +1,17 @@
 /**
- * What managers write by the thousand a second (commands of the log, chunks of snapshots, rows of tables), sealed at rest:
+ * Encryption at rest for high-volume records (log commands, snapshot chunks, table rows):
  *
  *     u8 0xc1 | salt 16 | u64 counter | ciphertext | tag 16
  *
- * AES-256-GCM. The key comes from the cluster's data key by HKDF-SHA256 with the salt, which every sealer draws for itself; the counter is
- * the nonce. So no nonce comes twice under a key, however many managers seal how often: random nonces would count (2^32, SP 800-38D §8.3).
+ * The cipher is AES-256-GCM. Each sealer picks a random salt and derives its key from the data key with HKDF-SHA256. The counter
+ * is the nonce, so no nonce repeats under a key. Random nonces would limit a key to 2^32 records (SP 800-38D §8.3).
  */
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 import { assert } from '../base/assert.js'
 import { SkeinError } from '../base/errors.js'
 import { sealKeyBytes } from './seal.js'
 
-/** Msgpack's one unused byte: nothing that is encoded begins with it, so what was written open is told from what is sealed. */
+/** No msgpack value starts with this byte, so it distinguishes sealed records from plaintext ones. */
 const version = 0xc1
 const saltBytes = 16
 const counterBytes = 8
@@ -20,13 +20,13 @@ const tagBytes = 16
 const algorithm = 'aes-256-gcm'
 /** Nonce: four zeros, then the counter. */
 const nonceBytes = 12
-/** Every start of a manager draws a salt; what is on disk is by few of them. */
+/** Size of the derived-key cache. Each manager start adds a salt, but the records on disk use only a few. */
 const keysKept = 256
 
 /** What sealing adds to a record. */
 export const sealedExtraBytes = headBytes + tagBytes
 
-/** Whose records: those of another cluster, or of another purpose, do not open. */
+/** Binds records to a cluster. Records from another cluster or with another purpose fail to open. */
 export interface RecordSealing {
   readonly cluster: string
   readonly dataKey: Uint8Array
@@ -34,7 +34,7 @@ export interface RecordSealing {
 
 export type RecordPurpose = 'raft log' | 'snapshots' | 'tables'
 
-/** Whether these bytes are sealed, or as they were before anything was. */
+/** False for plaintext records written before sealing was introduced. */
 export function isSealed(bytes: Uint8Array): boolean {
   return bytes[0] === version
 }
@@ -50,10 +50,10 @@ export class RecordSealer {
   readonly #salt: Uint8Array
   readonly #key: KeyObject
   #sealed = 0
-  /** Keys by salt, those used last at the end. */
+  /** LRU cache of keys by salt, most recently used last. */
   readonly #keys = new Map<string, KeyObject>()
 
-  /** @param salt 16 bytes that no other sealer has: a second one with the same would repeat nonces */
+  /** @param salt 16 unique bytes. Two sealers with the same salt would repeat nonces. */
   constructor(purpose: RecordPurpose, sealing: RecordSealing, salt: Uint8Array = randomBytes(saltBytes)) {
     assert(salt.length === saltBytes, 'a salt has 16 bytes')
     this.#purpose = purpose
@@ -62,7 +62,7 @@ export class RecordSealer {
     this.#key = deriveKey(sealing, purpose, salt)
   }
 
-  /** @param place Where the record is to lie; it opens nowhere else. Default: anywhere */
+  /** @param place The record's location, as associated data. `open` needs the same value. Default: empty. */
   seal(plain: Uint8Array, place: Uint8Array = nowhere): Uint8Array {
     const head = Buffer.allocUnsafe(headBytes)
     head[0] = version
@@ -72,7 +72,10 @@ export class RecordSealer {
     return Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_CORRUPT: damaged, of another place or purpose, or sealed with another key. @param what in words, for that error */
+  /**
+   * @param what Describes the record in the error message.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT if the record is damaged, or the place, purpose or key is wrong
+   */
   open(sealed: Uint8Array, what: string, place: Uint8Array = nowhere): Uint8Array {
     const whole = Buffer.from(sealed.buffer, sealed.byteOffset, sealed.length)
     if (whole.length < sealedExtraBytes || !isSealed(whole)) throw corrupt(what, 'it is cut short')

@@ -4,14 +4,14 @@ import { lifetimes } from './authority.js'
 import type { Validity } from './certificate.js'
 import { isInTime } from './trust.js'
 
-/** The share of a certificate's life after which it is renewed at the earliest and at the latest: a cluster's nodes spread over it. */
+/** The renewal window, as fractions of a certificate's lifetime. Nodes spread their renewals across the window. */
 export const renewalWindow = { from: 0.5, to: 0.8 } as const
 
-/** After a failure: soon enough that a life of an hour survives it, and rare enough that a thousand nodes are no load. */
+/** Retry delay as a fraction of the lifetime: short enough for a one-hour certificate, long enough for 1,000 nodes. */
 const retryShare = 0.02
 const retryMinMs = 1_000
 const retryMaxMs = 3_600_000
-/** A clock that is set anew moves the moment, and may leave a certificate that begins in the future: nobody lets its holder in meanwhile. */
+/** Check at least this often. A clock change moves the renewal time, and can leave a certificate that is not yet valid. */
 const lookMs = 60_000
 
 /** Where in the window this certificate's renewal lies. @param chance in [0, 1), drawn once per certificate. */
@@ -21,9 +21,9 @@ export function renewalAtMs({ notBeforeMs, notAfterMs }: Validity, chance: numbe
 }
 
 /**
- * Milliseconds until the next look: never longer than a minute, since clocks are set anew; 0 when it is due, as one
- * is that begins in the future: whoever made it had another time.
- * @param failures tries that failed since it was due.
+ * Milliseconds until the next check: at most a minute before renewal is due, 0 once due, and a backoff after failures. A
+ * certificate that is not yet valid is due at once, because its issuer's clock differed.
+ * @param failures Failed attempts since renewal became due.
  */
 export function renewalDelayMs(validity: Validity, chance: number, nowMs: number, failures: number): number {
   const leftMs = renewalAtMs(validity, chance) - nowMs
@@ -35,8 +35,8 @@ export function renewalDelayMs(validity: Validity, chance: number, nowMs: number
 }
 
 /**
- * Checks a certificate that was made just now: nobody with a clock like ours would take one that is not in time.
- * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid; the words name both clocks
+ * Rejects a newly issued certificate that is invalid by the local clock, since peers with similar clocks would refuse it.
+ * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE (expired, not-yet-valid); the message shows both clocks
  */
 export function checkNew(validity: Validity, nowMs: number): void {
   if (isInTime(validity, nowMs)) return

@@ -1,9 +1,9 @@
 /**
- * How a root rotation goes on. Pure: the replicated record and the nodes' certificates in, the next step out.
+ * Plans the next step of a root rotation from the access record and the nodes' certificates. Pure.
  *
- * A new root issues at once and is certified by the old one, so that nobody has to be told before; both are trusted. Nodes that
- * are up renew; once all of them have, the old root is retired. Nodes that were away come back with a certificate of a
- * retired root: it is good for nothing but a new one, and only with the key the cluster remembers of that node.
+ * The old root cross-signs the new root, which can therefore issue at once. Both roots are trusted until every live node has
+ * renewed. Then the old root is retired. A node that was offline can use its old certificate only to renew, and only with the key
+ * on record.
  */
 import type { Access, NodeCertificate } from '../model/access.js'
 import type { NodeState } from '../model/node.js'
@@ -21,7 +21,7 @@ export type RotationStep =
   | { readonly type: 'idle' }
   /** These nodes are up and have not renewed yet. */
   | { readonly type: 'waiting'; readonly nodes: readonly string[] }
-  /** Nobody who is up needs the old root any more. */
+  /** No live node needs the old root any more. */
   | { readonly type: 'retire' }
 
 /** What a rotation needs next. A node that is `unknown` (to a new leader) is waited for; one that is down is not. */

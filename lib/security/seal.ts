@@ -1,4 +1,4 @@
-/** Small secrets at rest: AES-256-GCM, with what they are for as associated data, so that none can be put in another's place. */
+/** Encrypts small secrets at rest with AES-256-GCM. The purpose is associated data, so ciphertexts cannot be swapped. */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { SkeinError } from '../base/errors.js'
 

@@ -1,4 +1,4 @@
-/** Values of secrets at rest: sealed for one secret of one cluster, so that none can be put in another's place. */
+/** Encrypts secret values at rest. Each is bound to its secret id and cluster, so ciphertexts cannot be swapped. */
 import type { Secret } from '../model/secret.js'
 import type { AuthorityWorld } from './authority.js'
 import { seal, unseal } from './seal.js'

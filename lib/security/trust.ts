@@ -1,44 +1,44 @@
-/** Whom a process believes, and how it finds out who the other end of a link is. Pure but for the signatures it checks. */
+/** Verifies certificate chains and identifies the other end of a link. Pure, apart from signature checks. */
 
 import { SkeinError } from '../base/errors.js'
 import { parseNodeId } from '../base/ids.js'
 import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, roleOf, type Validity } from './certificate.js'
 import { type Identity, isClient, type LinkSide } from './identity.js'
 
-/** What a process believes in. */
+/** The trust anchors of a process. */
 export type Trust =
-  /** A member: the cluster's roots, those that count and those that were retired. */
+  /** A member knows the cluster's trusted and retired roots. */
   | {
       readonly type: 'roots'
       readonly cluster: string
       /** DER, the newest first. */
       readonly roots: readonly Uint8Array[]
       readonly retired: readonly Uint8Array[]
-      /** DER: keys of newer roots certified by older ones; shown to whoever knows only an older root. */
+      /** Cross-certificates (DER): newer roots signed by older ones, for peers that only know an older root. */
       readonly crosses: readonly Uint8Array[]
     }
-  /** Somebody with a join token: whatever root has this digest (SHA-256, hex). */
+  /** The holder of a join token trusts the root with this digest (SHA-256, hex). */
   | { readonly type: 'pin'; readonly digest: string }
 
-/** What the other end showed. */
+/** The certificates that the other end presented. */
 export interface Shown {
-  /** DER of the certificate whose key the connection proved it to hold; undefined when it showed none. */
+  /** The TLS peer certificate (DER), if any. TLS has proved possession of its key. */
   readonly certificate: Uint8Array | undefined
-  /** Roots and crosses it sent along, in no order. */
+  /** The accompanying roots and cross-certificates, in any order. */
   readonly chain: readonly Uint8Array[]
 }
 
-/** Whether the cluster's record of a node names this key; nobody's, for who has no records. */
+/** Whether the node's record lists this key. Always false in a process without the records. */
 export type KeyRecords = (node: string, key: string) => boolean
 export const noRecords: KeyRecords = () => false
 
-/** Certificates an end may send along. */
+/** Maximum number of certificates in a presented chain. */
 export const chainMax = 16
-/** Roots between a certificate and the trusted one: how many rotations a peer can sleep through. */
+/** Maximum chain depth, which bounds how many rotations a peer can miss. */
 const depthMax = 8
 
 /**
- * Who that is, by this trust at this time.
+ * Verifies the presented certificates against `trust` at `nowMs` and returns the holder's identity.
  * @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE (`detail.reason`), ERR_SKEIN_OTHER_CLUSTER
  */
 export function identify(
@@ -56,12 +56,12 @@ export function identify(
   const { cluster, name } = leaf.subject
   const anchor = findAnchor(trust, leaf, chain)
   if (anchor === undefined) {
-    // What an unproved certificate says is good for a message, and for nothing else.
+    // The certificate is unverified, so use its fields only for the error.
     if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
     throw bad('unknown-root', `no root that this peer trusts has issued it; ${remedyOfUnknown(trust, leaf)}`)
   }
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
-  // Said of its own before what is wrong above it: a clock that is off shows here first.
+  // Check the leaf before the chain, because a wrong clock shows there first.
   checkTime(leaf, nowMs)
   checkTime(anchor, nowMs)
   const role = roleOf(leaf)
@@ -71,16 +71,16 @@ export function identify(
   if (takesNoLinks && theirSide === 'acceptor') throw bad('wrong-role', `a ${role} takes no links`)
   const node = takesNoLinks ? '' : parseNodeId(name, 'certificate.CN')
   const key = leaf.fingerprint
-  // Who stole an operator's certificate reads the tokens with it, and nothing else ends it: it goes with the first news of a new root.
-  // A renewal needs a quorum, and the quorum may need this very manager: its key on record is proof enough that it is one.
+  // An operator certificate lapses as soon as a new root is known. A stolen one can read the tokens, and nothing else revokes it.
+  // A manager whose key is on record keeps its role under a retired root, because renewal needs a quorum that may depend on it.
   const counts =
     role === 'operator' ? anchor.state === 'newest' : anchor.state !== 'retired' || (role === 'manager' && isOnRecord(node, key))
   return { node, role: counts ? role : 'returning', cluster, key }
 }
 
 /**
- * So far behind the issuer's a clock may be, besides the hour that certificates begin before their making: one that is set to local
- * time instead of UTC is off by up to 14 hours. It costs no safety, since nobody can steal a key that is not made yet.
+ * How far a clock may lag the issuer's, on top of the hour of backdating. A clock set to local time instead of UTC is off by up
+ * to 14 hours. The tolerance is safe, because a key cannot be stolen before it exists.
  */
 const behindMs = 23 * 3_600_000
 
@@ -94,34 +94,34 @@ export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number):
   if (nowMs > notAfterMs) throw bad('expired', `it ended at ${iso(notAfterMs)}, and ${clock}; if the clocks are right, ${again}`)
 }
 
-/** What helps who showed a certificate of an unknown root, or who was shown it. */
+/** The remedy for the error about an unknown root. */
 function remedyOfUnknown(trust: Trust, leaf: ReadCertificate): string {
   const role = roleOf(leaf)
-  // A node on record gets no other certificate by a join string: its directory makes it the node it was.
+  // A join string does not help an existing node, because its directory keeps its old identity.
   if (trust.type === 'roots' && (role === 'manager' || role === 'worker'))
     return 'a node that was away while the root was rotated more than four times joins again as a new one, with an empty directory'
   return 'if the cluster’s root was rotated, take the join string again from a manager; the next one works within seconds'
 }
 
-/** True while nobody refuses a certificate for its time. */
+/** True if `checkTime` would accept the certificate. */
 export function isInTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
   return nowMs + behindMs >= notBeforeMs && nowMs <= notAfterMs
 }
 
-/** What the walk up from a certificate ends at, and when everything on the way is valid. */
+/** The root that a chain ends at, and the period in which the whole chain is valid. */
 interface Anchor extends Validity {
   /** `newest`: no root is known that was made after it. */
   readonly state: 'newest' | 'trusted' | 'retired'
 }
 
 function findAnchor(trust: Trust, leaf: ReadCertificate, chain: readonly Uint8Array[]): Anchor | undefined {
-  // A stranger's chain costs signatures to check: no more of them than a cluster can have roots.
+  // Bound the signature checks that an unauthenticated peer can cause.
   const sent = chain.slice(0, chainMax)
   if (trust.type === 'pin') {
     const pinned = sent.find((each) => digestOf(each) === trust.digest)
     return pinned && walk(leaf, sent, [pinned], 'trusted')
   }
-  // Crosses lead up from a newer root than we know; from an old certificate there is no way to a newer root.
+  // Cross-certificates lead from a newer root to an older one, so they are not followed to retired roots.
   return walk(leaf, sent, trust.roots, 'trusted') ?? walk(leaf, [], trust.retired, 'retired')
 }
 
@@ -133,7 +133,7 @@ function walk(
   state: 'trusted' | 'retired',
 ): Anchor | undefined {
   const ends = anchors.map(readRoot)
-  // Most certificates are a root's own issue: what lies between is read when it is needed.
+  // A trusted root issues most certificates directly, so parse the intermediates lazily.
   let left: readonly ReadCertificate[] | undefined
   let reached: readonly { readonly at: ReadCertificate; readonly valid: Validity }[] = [{ at: from, valid: from }]
   for (let depth = 0; depth < depthMax && reached.length > 0; depth++) {
@@ -152,7 +152,7 @@ function walk(
   return undefined
 }
 
-/** As they were read: the same few at every handshake, and reading one takes longer than checking a signature. */
+/** Cache of parsed roots. Every handshake uses the same few, and parsing is slower than checking a signature. */
 const readRoots = new WeakMap<Uint8Array, ReadCertificate>()
 
 function readRoot(der: Uint8Array): ReadCertificate {
@@ -168,7 +168,7 @@ function both(one: Validity, other: Validity): Validity {
   }
 }
 
-/** To a client whose certificate is of a root that issues no more. */
+/** The error for a client whose certificate comes from a superseded root. */
 export function outdatedClient(): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
   const here = 'a command on the machine of a peer finds another one in its directory within seconds'
   const elsewhere = 'anybody else takes the join string again: skein invite'

@@ -5,7 +5,7 @@ import { configFault, configText, hasQuorum, quorumsMeet } from './configuration
 import { NodeView } from './node-view.js'
 import type { SimDisk } from './sim-disk.js'
 
-/** Every claim a run is held to. */
+/** The invariants checked in every run. */
 export const claims = {
   'election-safety': 'at most one node leads a term, and a quorum of every half voted for it (paper §5.2)',
   'vote-once': 'a node votes for at most one candidate in a term, across restarts',
@@ -28,7 +28,7 @@ export const claims = {
 } as const
 export type CheckName = keyof typeof claims
 
-/** A claim turned out false in a run. */
+/** A run violated an invariant. */
 export class SimViolation extends Error {
   override readonly name = 'SimViolation'
   readonly check: CheckName
@@ -47,19 +47,18 @@ export interface RunCounts {
   commits: number
   configurations: number
   reads: number
-  /** Reads that a leader answered by itself. */
+  /** Reads that a leader answered under its lease. */
   leaseReads: number
   restores: number
-  /** Nodes that refused their logs. */
+  /** Nodes retired because their logs were damaged. */
   retired: number
   /** Runs in which a part of the group had to work while the rest was broken. */
   cores: number
 }
 
 /**
- * The invariants, fed with everything nodes do and the disks hold. Each call costs about as much as what it looks at, so that
- * they can run after every event.
- *
+ * Checks the invariants against every node action and the disk contents. The checks are incremental, so they can run after every
+ * event.
  * Source: Ongaro 2014 figure 3.2 (the five properties), §4.3, §6.4.
  */
 export class Checks {
@@ -79,7 +78,7 @@ export class Checks {
   #newestLedTerm = 0
   readonly #votes = new Map<number, RaftId>()
   readonly #entries = new Map<number, { readonly entry: Entry; readonly previousTerm: number }>()
-  /** By index; nothing at and below BOOT_INDEX. */
+  /** Committed entries by index, starting above BOOT_INDEX. */
   readonly #committed: Entry[] = []
   readonly #committedInTerm: number[] = []
   readonly #hashes: number[] = []
@@ -114,7 +113,7 @@ export class Checks {
     return view
   }
 
-  /** Looks at a Ready before anything of it is carried out. */
+  /** Checks a Ready before the node processes it. */
   ready(view: NodeView, ready: Ready, config: ConfState): void {
     const { hardState, softState, snapshot, entries } = ready
     const termBefore = view.term
@@ -151,7 +150,7 @@ export class Checks {
     }
   }
 
-  /** Looks at a message that leaves a node, also one to itself. */
+  /** Checks an outgoing message, including one that a node sends to itself. */
   sends(view: NodeView, message: Message): void {
     if (view.isRetired) this.fail('vote-once', `${view.id}: speaks although it refused its log`)
     if (message.reject) return
@@ -159,7 +158,7 @@ export class Checks {
     else if (message.type === 'MsgAppResp') this.#sendsAcknowledgement(view, message)
   }
 
-  /** Takes a node that refused its log for gone. */
+  /** Marks a node with a damaged log as permanently gone. */
   retires(view: NodeView): void {
     view.isRetired = true
     this.counts.retired++
@@ -314,7 +313,7 @@ export class Checks {
     for (let index = this.#lastCommitted; index > BOOT_INDEX; index--) {
       if ((this.#committedInTerm[index] as number) >= term) continue
       this.#holds(view, index)
-      break // log matching says the rest
+      break // log matching covers the remaining entries
     }
   }
 

@@ -25,8 +25,8 @@ interface Asked {
 }
 
 /**
- * Runs many seeds up to the first that fails, or one seed; names seed, step, claim and how to see it again.
- * Returns the exit code: 0 every claim held, 1 one did not, 2 the arguments are wrong.
+ * Runs one seed, or many up to the first failure. Prints the failing seed, step and invariant, and how to replay the run. Returns
+ * the exit code: 0 on success, 1 on a violation, 2 for bad arguments.
  */
 export function runCli(argv: readonly string[], { print, complain }: CliOutput, hooks: SimHooks = {}): number {
   let asked: Asked

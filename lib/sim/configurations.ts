@@ -15,7 +15,7 @@ function hasMajority(voters: readonly RaftId[], says: (node: RaftId) => boolean)
   return count * 2 > voters.length
 }
 
-/** True when no quorum of one configuration can decide without a node that also decides in every quorum of the other. */
+/** True if every quorum of one configuration intersects every quorum of the other. */
 export function quorumsMeet(one: ConfState, other: ConfState): boolean {
   const nodes = [...new Set([...votersOf(one), ...votersOf(other)])]
   for (let side = 0; side < 1 << nodes.length; side++) {
@@ -39,7 +39,7 @@ export function membersOf(config: ConfState): readonly RaftId[] {
   return [...new Set([...config.voters, ...config.votersOutgoing, ...config.learners, ...config.learnersNext])]
 }
 
-/** One text for equal configurations, whatever order their lists are in. */
+/** A canonical text for the configuration, independent of list order. */
 export function configText(config: ConfState): string {
   const list = (ids: readonly RaftId[]): string => [...ids].sort((a, b) => a - b).join(',')
   const outgoing = isJoint(config) ? ` out(${list(config.votersOutgoing)})` : ''

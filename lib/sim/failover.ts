@@ -8,10 +8,10 @@ import { calmed, chanceFor, type SimPlan, TICK } from './sim-plan.js'
 import type { SimHooks } from './sim-world.js'
 
 /**
- * One thing that happens to a group in which all else is well.
- * broken-link: two nodes lose the link between them for good, one way or both, and either may be told that the other is dead.
- * sleeper: a follower sleeps for some elections, again and again.
- * leader-dies: the process of the leader dies, and the others are told.
+ * A single fault in an otherwise healthy group.
+ * - broken-link: a link fails permanently in one or both directions. Either end may get a false report of the other's death.
+ * - sleeper: a follower repeatedly pauses for several election timeouts.
+ * - leader-dies: the leader's process dies and the other nodes are notified.
  */
 export type Incident = 'broken-link' | 'sleeper' | 'leader-dies'
 
@@ -20,11 +20,11 @@ export interface FailoverOptions {
   readonly incident: Incident
   readonly hooks?: SimHooks
   readonly trace?: (line: string) => void
-  /** Chance that a sleeper counts all ticks it slept through before it reads a message. Default 1. */
+  /** Probability that a resumed node processes all missed ticks before reading a message. Default 1. */
   readonly hastyTimersRate?: number
 }
 
-/** Ticks from the death of a leader to the first commit of the next, at most: two, and some more when news are late or votes are split. */
+/** Maximum ticks from a leader's death to the next leader's first commit. Usually two, more with late reports or split votes. */
 export const FAILOVER_TICKS_MAX = 12
 const PATIENT_TICKS = 100
 const ELECTIONS_WATCHED = 20
@@ -34,7 +34,7 @@ const PROPOSE_EVERY = 20
 /** Time units until a connection that was refused is tried again. */
 const FAILED_DIAL = 10
 
-/** Lets one incident happen to a group with a leader, and holds it to what must come of it: the same leader, or soon a new one. */
+/** Injects one incident and checks the outcome: the leader stays, or a dead leader is replaced quickly. */
 export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimersRate = 1 }: FailoverOptions): Verdict {
   const random = chanceFor(seed, 8)
   const nodes = pick(random, [3, 3, 5]) ?? 3
@@ -60,15 +60,15 @@ export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimer
   }
 }
 
-/** A group as it is by default, in a good world. */
+/** A group with default settings and no faults. */
 function steady(plan: SimPlan, nodes: number, incident: Incident): SimPlan {
   const { core } = plan
-  // Long enough that nobody's patience ends before evidence has done its work.
+  // Long enough that the death report triggers the election before any timeout does.
   const electionTick = incident === 'leader-dies' ? PATIENT_TICKS : Math.max(core.electionTick, 5)
   return { ...calmed(plan), nodes, core: { ...core, electionTick, preVote: true, checkQuorum: true, votePromise: 0 } }
 }
 
-/** Runs until everybody follows one leader and has what it has. */
+/** Runs until all nodes follow one leader and have caught up. */
 function settled(sim: RaftSim): SimNode {
   for (;;) {
     sim.next()
@@ -112,7 +112,7 @@ function sleep(sim: RaftSim, leader: SimNode, random: Random, hastyTimersRate: n
   })
 }
 
-/** Works for some elections; neither the leader nor any term may change. */
+/** Proposes entries for several election timeouts. Neither the leader nor any term may change. */
 function watch(sim: RaftSim, leader: SimNode, disturb: () => void): void {
   const { term } = leader.view
   const end = sim.now + ELECTIONS_WATCHED * sim.plan.core.electionTick * TICK
@@ -142,7 +142,7 @@ function die(sim: RaftSim, leader: SimNode): void {
   const isReplaced = () => sim.checks.lastCommitted > before && (sim.leader()?.view.term ?? 0) > term
   let nextDial = sim.now
   while (!isReplaced()) {
-    // What it sent before may arrive after the first news of its death; whoever dials again hears it again.
+    // The leader's last messages may arrive after the first report of its death. Each failed redial repeats the report.
     if (sim.now >= nextDial) {
       nextDial = sim.now + FAILED_DIAL
       for (const { id } of sim.nodes) {

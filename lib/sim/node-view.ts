@@ -28,7 +28,7 @@ export class NodeView {
     return this.isUp && this.role === 'StateLeader'
   }
 
-  /** Forgets what a crash takes and reads the rest from the disk. */
+  /** Resets the volatile state and reloads the rest from the disk. */
   restart(): void {
     const { term, commit } = this.disk.hardState
     this.isUp = true
@@ -70,7 +70,7 @@ export class LogView {
     return 0
   }
 
-  /** Puts the entry at its place; whatever was there and after it is gone. */
+  /** Stores the entry at its index, truncating any entries from that index on. */
   put(entry: Entry): void {
     const at = entry.index - this.#offset
     assert(at > 0 && at <= this.#terms.length, `entry ${entry.index} does not follow a log that ends at ${this.lastIndex}`)

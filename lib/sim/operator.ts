@@ -13,8 +13,8 @@ export interface Serviced {
 const LAG_MAX = 2
 
 /**
- * The next step in replacing a member that lost its log: a newcomer learns, and once it has caught up it takes the other's place
- * in one joint change. The old id is never used again. Undefined when every member has its log, or the step before has to end.
+ * The next step in replacing a member that lost its log. A new node joins as a learner, catches up, and replaces the member in
+ * one joint change. The old id is never reused. Undefined if no repair is needed or the previous step is unfinished.
  */
 export function nextRepair(
   config: ConfState,

@@ -46,9 +46,10 @@ export type Verdict =
     }
 
 /**
- * Runs one simulated raft group from its seed: first a phase in which anything may fail and the safety claims are checked after
- * every event. Then, in many runs, one in which only as many nodes are healed as the group needs, and these have to lead, commit
- * and agree while the rest stays broken. At last a calm one in which all have to converge and go quiet.
+ * Runs one simulated Raft group from its seed, in three phases:
+ * 1. Anything may fail. Safety is checked after every event.
+ * 2. In many runs, only a minimal quorum is healed and must make progress while the rest stays broken.
+ * 3. All faults end. Every node must converge and go quiet.
  */
 export function simulate(options: SimOptions): Verdict {
   const { seed } = options
@@ -68,12 +69,12 @@ const NODES_MAX = 8
 const LIVENESS_TIMEOUTS_MAX = 60
 /** Time that the slowest settings may take to bring one entry to a node that lacks everything. */
 const CATCH_UP_TICKS = 3
-/** Events between two looks inside every node: what goes wrong there stays wrong, so it need not be every event. */
+/** Events between inspections of the nodes' internal state. Bad state persists, so checking after every event is unnecessary. */
 const INSPECT_EVERY = 16
 const QUIET_TIMEOUTS = 5
 const noConfig: ConfState = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 type NodeEvent = 'tick' | 'synced' | 'applied' | 'flush' | 'wake' | 'impatient' | 'lease-read' | 'turn' | 'restart'
-/** Nodes beyond that many, to replace those that lost their logs. */
+/** Extra nodes allowed beyond NODES_MAX, to replace nodes that lost their logs. */
 const SPARES_MAX = 6
 
 /** A group and its world; `simulate` and `simulateFailover` run it. */
@@ -91,7 +92,7 @@ export class RaftSim implements SimWorld, SimGroup {
   readonly #evidence: Random
   readonly #workload: Workload
   #isCalm = false
-  /** The nodes that work in the phase in which others do not; all of them in the others. */
+  /** The quorum that is healed in phase two. Undefined means all nodes. */
   #core: ReadonlySet<RaftId> | undefined
   #sent = 0
 
@@ -114,7 +115,7 @@ export class RaftSim implements SimWorld, SimGroup {
     return this.#queue.now
   }
 
-  /** Phase one: troubles and work, every claim but liveness. */
+  /** Phase one: faults and client work. Checks everything except liveness. */
   runTroubled(): void {
     for (const node of this.nodes) node.start()
     this.after(0, { type: 'work' })
@@ -122,7 +123,7 @@ export class RaftSim implements SimWorld, SimGroup {
     while (this.step < this.plan.eventsMax && this.next());
   }
 
-  /** Phase two: a good world for a quorum only. It has to elect, commit and agree whatever the others do. */
+  /** Phase two: only a quorum (the core) is healed. It must elect, commit and agree whatever the other nodes do. */
   runCore(): void {
     if (!this.plan.isRestBroken) return
     const random = chanceFor(this.plan.seed, 5)
@@ -134,7 +135,7 @@ export class RaftSim implements SimWorld, SimGroup {
     this.#core = core
     const timeout = this.plan.core.electionTick * TICK
     const calm = calmed(this.plan)
-    this.network.heal() // a leader outside that reaches only a part of the core could keep it, and the others, for ever
+    this.network.heal() // an outside leader that reaches only part of the core could block progress forever
     this.network.calmBetween(core, calm.network)
     this.#queue.hasten(20 * TICK)
     this.#breakRest(core, random)
@@ -147,7 +148,7 @@ export class RaftSim implements SimWorld, SimGroup {
     this.#core = undefined
   }
 
-  /** Phase three: a good world; whatever the troubles left must become one working group again. */
+  /** Phase three: all faults end, and the group must recover completely. */
   runCalm(): void {
     this.trace?.('      --- calm')
     this.#isCalm = true
@@ -177,7 +178,7 @@ export class RaftSim implements SimWorld, SimGroup {
     if (carried === undefined || !this.network.send(sender, carried, this.now, carry)) this.#lost(sender, message)
   }
 
-  /** Those who had a connection to it find out, or not. */
+  /** Notifies each reachable node of the death, with probability `refusalRate`. */
   died(id: RaftId): void {
     const { refusalRate } = this.plan
     if (refusalRate === 0) return
@@ -191,7 +192,7 @@ export class RaftSim implements SimWorld, SimGroup {
     this.#workload.propose(node)
   }
 
-  /** For what happens around the nodes. */
+  /** A random number for events outside the nodes. */
   chance(): number {
     return this.#evidence()
   }
@@ -302,7 +303,7 @@ export class RaftSim implements SimWorld, SimGroup {
     }
   }
 
-  /** A node that finds its log damaged has to refuse it. Seldom enough that others keep what is committed. */
+  /** Restarts a node, or retires it if its log is damaged. Damage is only injected while the other nodes form a quorum. */
   #restart(node: SimNode): void {
     if (node.isRetired) return
     if (node.isUp) node.crash()
@@ -334,7 +335,7 @@ export class RaftSim implements SimWorld, SimGroup {
     if (node?.isUp && !this.#isPostponed(node, event)) node.refused(event.by)
   }
 
-  /** What is due at a paused node happens when it wakes. */
+  /** Defers a paused node's event until the node resumes. */
   #isPostponed(node: SimNode, event: SimEvent): boolean {
     if (node.pausedUntil <= this.now) return false
     this.after(node.pausedUntil - this.now, event)
@@ -355,7 +356,7 @@ export class RaftSim implements SimWorld, SimGroup {
   /** Nodes that a leader knows to be removed are switched off, as their operator would; a late proposal may bring one back. */
   #switchNodes(): void {
     const leader = this.leader()
-    // Not a stale leader: it might call removed whoever was added since.
+    // Ignore a stale leader, which would treat recently added nodes as removed.
     if (leader === undefined || leader.applied < this.checks.lastCommitted) return
     if (leader.view.log.termAt(leader.applied) !== leader.view.term) return
     const members = membersOf(leader.config)
@@ -366,7 +367,7 @@ export class RaftSim implements SimWorld, SimGroup {
     }
   }
 
-  /** What the rest suffers for as long as the core works. */
+  /** Gives each node outside the core a fault that lasts through phase two. */
   #breakRest(core: ReadonlySet<RaftId>, random: Random): void {
     const ids = this.nodes.map(({ id }) => id)
     for (const node of this.nodes) {
@@ -381,7 +382,7 @@ export class RaftSim implements SimWorld, SimGroup {
     }
   }
 
-  /** Runs until all of the core have applied what was committed since; the deadline fails the run. */
+  /** Runs until the whole core has applied `target`. Missing the deadline fails the run. */
   #convergeCore(core: ReadonlySet<RaftId>, target: number, deadline: number): void {
     const proposalPause = 2 * this.plan.core.electionTick * TICK
     let nextProposal = this.now
@@ -402,7 +403,7 @@ export class RaftSim implements SimWorld, SimGroup {
     }
   }
 
-  /** The leader, once everybody in its configuration has applied everything it has, `target` included. */
+  /** Returns the leader once every member has applied the leader's whole log, including `target`. */
   #converged(target: number): SimNode | undefined {
     const leader = this.leader()
     if (leader === undefined || leader.applied < target || leader.applied < leader.view.log.lastIndex) return undefined
@@ -414,7 +415,7 @@ export class RaftSim implements SimWorld, SimGroup {
     return leader
   }
 
-  /** Runs until everybody has what the leader has; the deadline fails the run, but for groups that are excused. */
+  /** Runs until all members have caught up. Missing the deadline fails the run, except as noted in `#failToConverge`. */
   #converge(target: number, deadline: number): SimNode | undefined {
     const proposalPause = 2 * this.plan.core.electionTick * TICK
     let nextProposal = this.now
@@ -434,7 +435,8 @@ export class RaftSim implements SimWorld, SimGroup {
   }
 
   #failToConverge(): undefined {
-    // Without either, a leader is not told that its follower has met a higher term; if that one may not campaign, both wait for ever.
+    // Without PreVote or CheckQuorum, a leader never learns of a follower's higher term. If that follower cannot campaign, both
+    // wait forever.
     const { preVote, checkQuorum } = this.plan.core
     if (!preVote && !checkQuorum) return
     this.checks.fail('liveness', `no convergence within ${LIVENESS_TIMEOUTS_MAX} timeouts: ${this.#picture()}`)

@@ -1,6 +1,6 @@
 import type { Moment } from '../raft/core/lease.js'
 
-/** The clocks of one machine: equally fast, which need not be right; the monotonic one stands still while the machine is suspended. */
+/** A machine's wall and monotonic clocks. Both run at the same, possibly skewed, rate. Suspension stops the monotonic clock. */
 export class SimClock {
   #speed: number
   #seenAt: number
@@ -27,7 +27,7 @@ export class SimClock {
     this.#suspendedUntil = until
   }
 
-  /** From now on it goes at this speed, awake. */
+  /** Ends any suspension and sets the clock rate. */
   go(now: number, speed: number): void {
     this.at(now)
     this.#suspendedUntil = 0

@@ -23,17 +23,17 @@ const STALL_SPAN = 400
 /** What the scan of a log at a restart finds: a sector it cannot read, or a record where another belongs. */
 export type Damage =
   | { readonly type: 'latent'; readonly index: number }
-  /** The record of `index` lies where that of `place` was written before, and its own place is empty. */
+  /** The record for `index` overwrote the record for `place`, leaving its own position empty. */
   | { readonly type: 'misdirected'; readonly index: number; readonly place: number }
 
 const nothingYet: HardState = { term: 0, vote: 0, commit: 0 }
 
 /**
- * A disk with one sync under way at a time. Everything written meanwhile is the next batch (group commit). `storage` holds what
- * is durable; a crash loses the rest, or keeps a prefix of the batch that was being synced.
+ * A disk that runs one sync at a time. Writes that arrive meanwhile form the next batch (group commit). `storage` holds the
+ * durable state. A crash loses the rest, or keeps a prefix of the batch being synced.
  *
- * What a torn record may leave: first term, vote and snapshot as one atom, then the entries one by one, and last the commit
- * index, which would otherwise speak of entries that are not there, or of others in their places.
+ * A record tears in this order: term, vote and snapshot atomically, then each entry, then the commit index. The commit index is
+ * last so that it never refers to missing or stale entries.
  */
 export class SimDisk {
   #plan: DiskPlan
@@ -49,7 +49,7 @@ export class SimDisk {
     this.#faults = faults
   }
 
-  /** What would survive a crash now; another object after every crash. */
+  /** The durable state. Each crash replaces this object. */
   get storage(): MemoryStorage {
     return this.#storage
   }
@@ -89,14 +89,14 @@ export class SimDisk {
     return syncFailRate > 0 && this.#faults() < syncFailRate
   }
 
-  /** Ends a sync that failed as if it had not: nothing of it is durable, and nobody is told. */
+  /** Reports a failed sync as successful, although none of its records is durable. */
   finishInVain(): { readonly durable: readonly DiskWrite[]; readonly nextDelay: number | undefined } {
     const lost = this.#syncing
     this.#syncing = []
     return { durable: lost, nextDelay: this.#begin() }
   }
 
-  /** Draws what time has done to the log. */
+  /** Randomly picks damage to the log, or none. */
   damage(): Damage | undefined {
     const { latentRate, misdirectRate } = this.#plan
     const first = this.#storage.firstIndex()
@@ -122,7 +122,7 @@ export class SimDisk {
     if (index >= this.#storage.firstIndex()) this.#storage.compact(index)
   }
 
-  /** The power goes: what is not durable is lost, but for a prefix of the batch under way if the disk tore it. */
+  /** Simulates power loss. Unsynced writes are lost, except for a prefix of the current batch if the write tears. */
   crash(found: (start: MemoryStorageStart) => MemoryStorageStart): void {
     if (this.#syncing.length > 0) this.tear(this.#syncing)
     this.#syncing = []
@@ -130,7 +130,7 @@ export class SimDisk {
     this.rewrite(found)
   }
 
-  /** Replaces what is durable by what is made of it. */
+  /** Replaces the durable state with the result of `found`. */
   rewrite(found: (start: MemoryStorageStart) => MemoryStorageStart): void {
     const snapshot = this.#storage.snapshot()
     const first = snapshot.index + 1
@@ -180,7 +180,7 @@ export class SimDisk {
     }
   }
 
-  /** A durable snapshot with a lower durable commit could not be started from. */
+  /** A node cannot start if its durable commit index is below its snapshot. */
   #commitAtLeast(index: number): void {
     const { term, vote, commit } = this.hardState
     if (commit < index) this.#storage.setHardState({ term, vote, commit: index })

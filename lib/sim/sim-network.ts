@@ -4,15 +4,15 @@ import type { Message } from '../raft/core/messages.js'
 import type { RaftId } from '../raft/core/state.js'
 import type { NetworkPlan } from './sim-plan.js'
 
-/** Between the nodes: delay (and so reordering), loss, duplication, and cuts that may hold in one direction only, paths that are full or clogged. */
+/** The simulated network: delay, reordering, loss, duplication, one-way or two-way cuts, and full or clogged paths. */
 export class SimNetwork {
   readonly #random: Random
   readonly #cut = new Set<number>()
   #plan: NetworkPlan
-  /** Messages under way, and until when nothing arrives, by path. */
+  /** For each path: the number of messages in flight, and the time until which the path is clogged. */
   readonly #underWay = new Map<number, number>()
   readonly #clogged = new Map<number, number>()
-  /** Between these nodes the world is good; undefined while it is bad everywhere. */
+  /** The nodes between which the network is healed. Undefined when one plan applies everywhere. */
   #healed: { readonly nodes: ReadonlySet<RaftId>; readonly plan: NetworkPlan } | undefined
 
   constructor(plan: NetworkPlan, random: Random) {
@@ -20,7 +20,7 @@ export class SimNetwork {
     this.#random = random
   }
 
-  /** Hands every copy of the message that is under way to `carry` with its delay; false when none is. */
+  /** Passes each copy of the message to `carry` with its delay. Returns false if the message is lost. */
   send(sender: RaftId, message: Message, now: number, carry: (delay: number, message: Message) => void): boolean {
     const plan = this.#planBetween(sender, message.to)
     const { lossRate, duplicateRate, pathCapacity } = plan
@@ -94,7 +94,7 @@ export class SimNetwork {
     this.#plan = plan
   }
 
-  /** Makes the world good between `nodes` only. */
+  /** Heals the network between `nodes` only. */
   calmBetween(nodes: ReadonlySet<RaftId>, plan: NetworkPlan): void {
     this.#healed = { nodes, plan }
     for (const from of nodes) for (const to of nodes) this.#clogged.delete(linkOf(from, to))

@@ -31,27 +31,27 @@ interface App {
   config: ConfState
 }
 
-/** Chance concerns from here on belong to nodes: one for the node, one for each life of its core. */
+/** Each node owns this many random streams: one for the node, and one for each start of its core. */
 const NODE_CONCERN = 1_000
 const READIES_MAX = 10_000
-/** Its faults have chance of their own, so that a node without them lives as it would. */
+/** Faults use a separate random stream, so that disabling them does not change the node's other choices. */
 const FAULTS_CONCERN = 999
-/** After that many time units a node that lies takes a write for done. */
+/** Time units after which a deliberately faulty node treats an unsynced write as durable. */
 const PATIENCE = 60
-/** Time units between the turns of those who would take the place of a dead leader. */
+/** Time units between the campaigns of a dead leader's possible successors. */
 const STAGGER = 8
 /** Time units between a failed sync and the restart. */
 const RESTART_PAUSE = 50
 
 /**
- * A runner for one core against the simulated disk and network. It keeps the order that a real runner must keep: hard state,
- * snapshot and entries before the answers that promise on them; snapshot before entries; overtaken entries are never applied.
+ * Runs one core against the simulated disk and network, with a real runner's ordering rules. State is durable before the
+ * responses that depend on it are sent. A snapshot precedes entries, and entries covered by a snapshot are never applied.
  */
 export class SimNode {
   readonly id: RaftId
   readonly disk: SimDisk
   readonly view: NodeView
-  /** Until then nothing that is due here happens. */
+  /** The node's events are deferred until this time. */
   pausedUntil = 0
   readonly #world: SimWorld
   readonly #random: Random
@@ -60,14 +60,14 @@ export class SimNode {
   #succession: Succession | undefined
   #app: App
   #applyQueue: Message[] = []
-  /** What waits for a write to become durable. */
+  /** Responses waiting for a write to become durable. */
   readonly #unanswered = new Set<readonly Message[]>()
   #isFlushDue = false
   #isDoomed = false
   /** Time units of a tick by this node's own clock. */
   #tickLength: number
   readonly #clock: SimClock
-  /** Reads that wait for what was committed when they were asked to be applied. */
+  /** Lease reads waiting for their read index to be applied. */
   #leaseReads: { readonly request: number; readonly index: number }[] = []
   /** The snapshot that is on its way to the disk; entries up to it are not applied any more. */
   #restoringIndex = 0
@@ -105,7 +105,7 @@ export class SimNode {
   get config(): ConfState {
     return this.#app.config
   }
-  /** True once it has refused its log: it never runs again, and its id is never used again. */
+  /** True once the node has found its log damaged. The node never runs again, and its id is never reused. */
   get isRetired(): boolean {
     return this.view.isRetired
   }
@@ -144,7 +144,7 @@ export class SimNode {
     this.#world.died(this.id)
   }
 
-  /** Refuses its log for good; false when it reads it all the same. */
+  /** Retires the node because of log damage. Returns false if a test hook accepts the damaged log instead. */
   retire(damage: Damage): boolean {
     let isRead = false
     this.disk.rewrite((start) => {
@@ -156,19 +156,19 @@ export class SimNode {
     return !isRead
   }
 
-  /** Wakes and counts the ticks it slept through before it reads what waited for it. */
+  /** Resumes the node and processes the missed ticks before any queued message. */
   wake(ticks: number): void {
     this.pausedUntil = 0
     for (let count = 0; count < ticks; count++) this.act((core) => core.tick())
   }
 
-  /** Nothing happens here until then; `machine` stops a clock, too. */
+  /** Pauses the node. `machine` also stops its monotonic clock. */
   pause(until: number, what: 'process' | 'machine'): void {
     this.pausedUntil = until
     if (what === 'machine') this.#clock.suspend(this.#world.now, until)
   }
 
-  /** A client reads by the lease, or like others if there is none. */
+  /** Reads under the lease, or through ReadIndex if there is no lease. */
   readByLease(request: number): void {
     const core = this.#core
     if (core === undefined) return
@@ -181,7 +181,7 @@ export class SimNode {
     }
   }
 
-  /** Is told that the process of another node is dead. */
+  /** Handles a report that another node's process is dead. */
   refused(by: RaftId): void {
     if (this.#world.hooks.evidence === 'ignored') return
     this.act(() => {
@@ -195,7 +195,7 @@ export class SimNode {
     this.act(() => this.#succession?.turn())
   }
 
-  /** From now on a fast disk, and no more accidents. */
+  /** Ends the node's faults and gives it a fast disk. */
   calm(): void {
     this.pausedUntil = 0
     this.#clock.go(this.#world.now, 1)
@@ -206,15 +206,17 @@ export class SimNode {
     if (!this.isUp) this.start()
   }
 
-  /** Looks inside: at what the core claims of itself, and at the followers as it sees them if it leads. */
+  /** Checks the core's own invariants and, on a leader, the progress of each follower. */
   inspect(): void {
-    const isOurs = this.#world.hooks.createCore === undefined // a core that lies shall be found out by what it does
+    const isOurs = this.#world.hooks.createCore === undefined // a deliberately faulty core must be caught by its behaviour
     if (isOurs && this.#core instanceof RawNode) checkInvariants(this.#core)
     if (this.#core === undefined || !this.view.isLeader || this.#isFlushDue) return
     for (const [id, { match, next }] of this.#core.status().progress) this.#world.checks.progress(this.view, id, match, next)
   }
 
-  /** Crashes in the middle of the next Ready where storage is synchronous, at once otherwise: there every event is such a middle. */
+  /**
+   * With synchronous storage, crashes during the next Ready. With asynchronous storage, writes span events, so crashes at once.
+   */
   doom(): void {
     if (this.#world.plan.core.asyncStorageWrites) this.crash()
     else this.#isDoomed = true
@@ -230,7 +232,7 @@ export class SimNode {
 
   tick(): void {
     const { plan } = this.#world
-    // Where ticks are promised to last, timers are late but never early.
+    // Leases rely on a minimum tick length, so with leases timers may be late but never early.
     const drift = plan.core.votePromise > 0 ? this.#random() : this.#random() * 2 - 1
     this.#world.after(this.#tickLength + drift * plan.driftMax, {
       type: 'tick',
@@ -240,12 +242,12 @@ export class SimNode {
     this.act((core) => core.tick())
   }
 
-  /** Takes what was put off. */
+  /** Processes the deferred Readys. */
   flush(): void {
     if (this.#core !== undefined) this.#flush(this.#core)
   }
 
-  /** Takes a snapshot of the state machine and drops the entries it has, but for the trailing ones. */
+  /** Snapshots the state machine and compacts the log, except for the trailing entries. */
   snapshot(): void {
     const { applied, appliedTerm, config, hash } = this.#app
     if (this.#core === undefined || applied <= this.disk.storage.snapshot().index) return
@@ -273,7 +275,7 @@ export class SimNode {
     this.#settle(core)
   }
 
-  /** It has waited long enough for its disk: to it the write is done. */
+  /** Injected bug: sends the responses without waiting any longer for the sync. */
   impatient(responses: readonly Message[]): void {
     if (this.#core === undefined || !this.#unanswered.delete(responses)) return
     this.#answer(this.#core, responses)
@@ -331,14 +333,14 @@ export class SimNode {
     }
   }
 
-  /** A sync has failed. What it left nobody knows, so the node ends; its operator starts it again. */
+  /** After a failed sync the disk state is unknown, so the node stops and is restarted later. */
   #stop(): void {
     this.#world.trace?.(`      ${this.id} stops: a sync failed`)
     this.crash()
     this.#world.after(RESTART_PAUSE, { type: 'restart', node: this.id })
   }
 
-  /** With asynchronous storage: every message to its queue; storage answers by itself. */
+  /** With asynchronous storage: routes each message to its queue. Storage sends the responses later. */
   #handOut(core: SimCore, ready: Ready): void {
     for (const message of ready.messages) {
       if (message.to === APPEND_THREAD) this.#append(core, message)
@@ -366,7 +368,7 @@ export class SimNode {
     return true
   }
 
-  /** The power goes at a random place of `#carryOut`. */
+  /** Simulates power loss at a random point in `#carryOut`. */
   #crashInside(ready: Ready): void {
     const place = below(this.#random, 4)
     this.#world.trace?.(`      ${this.id} dies inside a Ready, place ${place}`)
@@ -423,7 +425,7 @@ export class SimNode {
   #send(message: Message): void {
     const { snapshot, to } = message
     if (snapshot !== null && !membersOf(snapshot.confState).includes(to)) {
-      // Older than the receiver's membership, so of no use to it: the leader needs a fresh one.
+      // The snapshot predates the receiver's membership, so the leader must take a new one.
       this.snapshot()
       this.#world.after(1, { type: 'snapshot-sent', node: this.id, to, arrived: false })
       return
@@ -455,7 +457,7 @@ export class SimNode {
     this.#answerLeaseReads(core)
   }
 
-  /** Those for which enough is applied: by the lease if it still holds, else they ask like others. */
+  /** Answers reads whose index is applied. Falls back to ReadIndex if the lease has expired. */
   #answerLeaseReads(core: SimCore): void {
     if (this.#leaseReads.length === 0) return
     const due = this.#leaseReads.filter(({ index }) => index <= this.#app.applied)
@@ -472,7 +474,7 @@ export class SimNode {
     try {
       this.#app.config = core.applyConfChange(decodeConfChange(entry), entry.index)
     } catch (error) {
-      // Illegal in the configuration it met: every node refuses it alike, because every node meets the same one.
+      // The change is illegal in the current configuration. All nodes have that configuration here, so all reject the change.
       if (!isRaftError(error, 'ERR_CONF_CHANGE')) throw error
     }
     this.#world.trace?.(`      ${this.id} has ${configText(this.#app.config)} from ${entry.index}`)

@@ -34,10 +34,10 @@ export const ingredients = [
 ] as const
 export type Ingredient = (typeof ingredients)[number]
 
-/** Time units of a tick by a clock that is right. */
+/** Time units per tick on an accurate clock. */
 export const TICK = 10
 
-/** How one simulated group is built and troubled: everything follows from the seed. */
+/** The settings and faults of one simulated group, all derived from the seed. */
 export interface SimPlan {
   readonly seed: number
   /** Events of the safety phase, in which anything may fail. */
@@ -64,19 +64,19 @@ export interface SimPlan {
   readonly lateFlushRate: number
   /** Time units by which single ticks come too early or late. */
   readonly driftMax: number
-  /** Part by which a node's clock runs too fast or too slow for as long as the run lasts. */
+  /** Maximum fraction by which a node's clock runs fast or slow throughout the run. */
   readonly skewMax: number
   /** Chance that a node that wakes from a pause counts all ticks it slept through before it reads a message. */
   readonly hastyTimersRate: number
-  /** Chance that what pauses is the machine: its monotonic clock stands still, the other one is right when it wakes. */
+  /** Chance that a pause suspends the whole machine, which stops the monotonic clock but not the wall clock. */
   readonly suspendRate: number
-  /** Chance that a node is told when the process of another dies; the same that two that live are told so of each other when their link breaks. */
+  /** Chance that a node is notified when another process dies. Also the chance of a false notification when a link breaks. */
   readonly refusalRate: number
   /** Whether there is a phase in which only as many nodes are healed as the group needs. */
   readonly isRestBroken: boolean
   /** Mean time units between two things that clients and operators do. */
   readonly workPause: number
-  /** Mean time units between two troubles; Infinity for a quiet run. */
+  /** Mean time units between faults. Infinity for a run without faults. */
   readonly troublePause: number
   /** Weights of what clients and operators ask. */
   readonly work: Readonly<Record<Work, number>>
@@ -118,7 +118,7 @@ export interface DiskPlan {
   readonly tornRate: number
   /** Chance that a sync takes as long as some elections. */
   readonly stallRate: number
-  /** Chance that a sync fails, which stops the node; what it was to make durable may be there, or a part of it. */
+  /** Chance that a sync fails and stops the node. The batch may still be partly or fully durable. */
   readonly syncFailRate: number
   /** Chance that a node finds a sector of its log unreadable when it restarts. */
   readonly latentRate: number
@@ -126,14 +126,14 @@ export interface DiskPlan {
   readonly misdirectRate: number
 }
 
-/** A stream of chance of its own for each concern: leaving one ingredient out disturbs the others little. */
+/** A separate random stream for each concern, so that omitting one ingredient barely affects the others. */
 export function chanceFor(seed: number, concern: number): Random {
   return seededRandom(Math.imul(seed, 0x9e3779b1) ^ Math.imul(concern + 1, 0x85ebca6b))
 }
 
 const faultlessDisk = { stallRate: 0, syncFailRate: 0, latentRate: 0, misdirectRate: 0 } as const
 
-/** The same group in a good world: nothing is lost, doubled, torn or late. */
+/** The same plan without faults: nothing is lost, duplicated, torn or late. */
 export function calmed(plan: SimPlan): SimPlan {
   return {
     ...plan,
@@ -159,8 +159,8 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
   const some = (ingredient: Ingredient, chance: number, value: number, otherwise = 0): number =>
     random() < chance && !without.has(ingredient) ? value : otherwise
   const weight = (ingredient: Ingredient, value: number): number => (without.has(ingredient) ? 0 : value)
-  const rough = random() < 0.6 // the others live in a nearly good world
-  const guarded = random() < 0.7 // as groups are by default
+  const rough = random() < 0.6 // the other runs have few faults
+  const guarded = random() < 0.7 // the default settings
   const hasSmallLimits = some('small-limits', 0.5, 1) === 1
   const limited = (small: number, usual: number): number => (hasSmallLimits ? small : usual)
   const isChurning = some('churn', 0.15, 1) === 1
@@ -235,7 +235,7 @@ export function planFor(seed: number, eventsMax: number, without: ReadonlySet<In
   return told(trusting(worsened(isChurning ? churned(plan, random) : plan, without), without), without)
 }
 
-/** The same group with what disks, paths and clocks do seldom. It has chance of its own, so that without it a plan is as it was. */
+/** Adds rare disk, network and clock faults. A separate random stream leaves the rest of the plan unchanged. */
 function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(plan.seed, 4)
   const some = (ingredient: Ingredient, chance: number, value: number, otherwise = 0): number =>
@@ -243,7 +243,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const { core, network, disk, trouble } = plan
   const clog = some('clog', 0.3, 1 + random())
   const pathCapacity = clog > 0 ? 2 + below(random, 19) : Number.POSITIVE_INFINITY
-  // Without these, nodes outside may end the term of any leader for ever, or lead without being members.
+  // Without these options, nodes outside the core could disrupt every leader, or lead without being members.
   const isGuarded = core.preVote && core.checkQuorum && core.stepDownOnRemoval
   return {
     ...plan,
@@ -262,7 +262,7 @@ function worsened(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   }
 }
 
-/** The same group with links that say why they broke, and are sometimes wrong. It has chance of its own, too. */
+/** Adds reports of dead processes, some of them false. Uses a separate random stream. */
 function told(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(plan.seed, 7)
   const isWanted = random() < 0.4
@@ -271,10 +271,10 @@ function told(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   return { ...plan, refusalRate, trouble: { ...plan.trouble, reset } }
 }
 
-/** Clocks may differ by this part in how fast they go where leaders trust them: together a tenth (lease.ts). */
+/** Maximum clock skew with leases. Two clocks then differ by at most a tenth (lease.ts). */
 const TRUSTED_SKEW = 0.05
 
-/** The same group with leaders that read by themselves, on clocks that are good enough for it. It has chance of its own, too. */
+/** Adds lease reads, and limits clock skew to what leases tolerate. Uses a separate random stream. */
 function trusting(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   const random = chanceFor(plan.seed, 6)
   const isWanted = random() < 0.35
@@ -290,7 +290,7 @@ function trusting(plan: SimPlan, without: ReadonlySet<Ingredient>): SimPlan {
   }
 }
 
-/** The same group with a fast network, a disk that is slower than elections, and elections all the time: writes end terms late. */
+/** Combines a fast network, a slow disk and constant elections, so that writes complete several terms late. */
 function churned(plan: SimPlan, random: Random): SimPlan {
   return {
     ...plan,

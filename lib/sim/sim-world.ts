@@ -8,7 +8,7 @@ import type { Checks } from './checks.js'
 import type { Damage } from './sim-disk.js'
 import type { SimPlan } from './sim-plan.js'
 
-/** What happens at a moment of virtual time. `life` tells events of a node apart from those of its earlier lives. */
+/** An event in virtual time. `life` counts a node's starts, to identify events from before a restart. */
 export type SimEvent =
   /** The sender is not always `message.from`: a follower forwards what others asked. */
   | { readonly type: 'deliver'; readonly sender: RaftId; readonly message: Message }
@@ -16,16 +16,16 @@ export type SimEvent =
   | { readonly type: 'synced'; readonly node: RaftId; readonly life: number }
   | { readonly type: 'applied'; readonly node: RaftId; readonly life: number }
   | { readonly type: 'flush'; readonly node: RaftId; readonly life: number }
-  /** The end of a pause, with the ticks that were slept through, before anything that waited for it. */
+  /** Ends a pause. The missed ticks are processed before any deferred event. */
   | { readonly type: 'wake'; readonly node: RaftId; readonly life: number; readonly ticks: number }
-  /** A node no longer waits for its disk. Only nodes that lie do that. */
+  /** A deliberately faulty node stops waiting for its disk. */
   | { readonly type: 'impatient'; readonly node: RaftId; readonly life: number; readonly responses: readonly Message[] }
-  /** A client asks a leader to read by itself. */
+  /** A client requests a lease read. */
   | { readonly type: 'lease-read'; readonly node: RaftId; readonly life: number; readonly request: number }
   | { readonly type: 'unreachable'; readonly node: RaftId; readonly to: RaftId }
-  /** A node is told that the process of another is dead, which need not be true. */
+  /** A node receives a possibly false report that another process is dead. */
   | { readonly type: 'refused'; readonly node: RaftId; readonly by: RaftId }
-  /** Its turn to take the place of a lost leader. */
+  /** The node's turn to campaign after the leader was lost. */
   | { readonly type: 'turn'; readonly node: RaftId; readonly life: number }
   | { readonly type: 'snapshot-sent'; readonly node: RaftId; readonly to: RaftId; readonly arrived: boolean }
   | { readonly type: 'restart'; readonly node: RaftId }
@@ -61,7 +61,7 @@ export type SimCoreConfig = SimPlan['core'] & {
   readonly random: Random
 }
 
-/** Places where a test may make the world lie, to prove that the checks notice. None lies by default. */
+/** Hooks that let a test inject bugs, to prove that the checks catch them. All are off by default. */
 export interface SimHooks {
   readonly createCore?: (config: SimCoreConfig) => SimCore
   /** Changes what a node finds on its disk at a restart. */
@@ -70,15 +70,15 @@ export interface SimHooks {
   readonly carry?: (message: Message) => Message | undefined
   /** Changes or leaves out what the state machine is given. */
   readonly apply?: (entry: Entry, node: RaftId) => Entry | undefined
-  /** When the disk says that a write is done. */
+  /** When the disk acknowledges a write. */
   readonly diskAnswers?: 'when-durable' | 'at-once' | 'after-a-while'
   /** Time units that a tick of a node lasts, in place of what was planned. */
   readonly tickLength?: (planned: number, node: RaftId) => number
-  /** What comes of evidence that a process is dead. */
+  /** Whether nodes act on reports that a process is dead. */
   readonly evidence?: 'believed' | 'ignored'
   /** What a failed sync does. */
   readonly syncFailure?: 'stops-the-node' | 'goes-unnoticed'
-  /** Makes a log of a damaged one, and so keeps the node under its old id; undefined refuses, as an honest node always does. */
+  /** Salvages a damaged log, so that the node keeps its id. Returning undefined retires the node, which is correct behaviour. */
   readonly readDamaged?: (start: MemoryStorageStart, damage: Damage, node: RaftId) => MemoryStorageStart | undefined
 }
 
@@ -87,7 +87,7 @@ export interface SimWorld {
   readonly plan: SimPlan
   readonly checks: Checks
   readonly hooks: SimHooks
-  /** Makes lines for people; undefined unless somebody reads them. */
+  /** Receives trace lines. Undefined when tracing is off. */
   readonly trace: ((line: string) => void) | undefined
   readonly now: number
   after(delay: number, event: SimEvent): void

@@ -8,8 +8,8 @@ import type { SimNode } from './sim-node.js'
 export type History = readonly { readonly index: number; readonly config: ConfState }[]
 
 /**
- * Configurations that may still decide something: from the oldest that a node may wake up with to the newest. Undefined while a
- * change that nobody has committed is in some log, because then nobody knows which come next.
+ * The configurations still in play, from the oldest that a node could restart with to the newest. Undefined while any log has an
+ * uncommitted change, because the next configuration is then unknown.
  */
 export function configsInPlay(history: History, nodes: readonly SimNode[]): readonly ConfState[] | undefined {
   const newest = history[history.length - 1]
@@ -22,14 +22,14 @@ export function configsInPlay(history: History, nodes: readonly SimNode[]): read
   return history.filter(({ index }, at) => (history[at + 1]?.index ?? index + 1) > oldest).map(({ config }) => config)
 }
 
-/** True when the nodes that have their logs are a quorum of everything in play also without `node`. */
+/** True if, without `node`, the nodes with intact logs still form a quorum of every configuration in play. */
 export function canLose(node: SimNode, history: History, nodes: readonly SimNode[]): boolean {
   const sound = new Set(nodes.filter((other) => other !== node && !other.isRetired).map(({ id }) => id))
   const configs = configsInPlay(history, nodes)
   return configs?.every((config) => hasQuorum(config, (id) => sound.has(id))) ?? false
 }
 
-/** As few sound nodes as decide in every configuration in play; undefined when that cannot be said, or takes all. */
+/** A minimal set of intact nodes that is a quorum of every configuration in play. Undefined if unknown or if all are needed. */
 export function chooseCore(random: Random, history: History, nodes: readonly SimNode[]): ReadonlySet<RaftId> | undefined {
   const configs = configsInPlay(history, nodes)
   if (configs === undefined) return undefined

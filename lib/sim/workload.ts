@@ -8,7 +8,7 @@ import { numberToBytes, type SimNode } from './sim-node.js'
 import { type SimPlan, TICK, type Trouble, type Work } from './sim-plan.js'
 import type { SimEvent } from './sim-world.js'
 
-/** What clients, operators and accidents see of the group. */
+/** The group as the workload sees it. */
 export interface SimGroup {
   readonly plan: SimPlan
   readonly nodes: readonly SimNode[]
@@ -18,22 +18,22 @@ export interface SimGroup {
   readonly trace: ((line: string) => void) | undefined
   /** The live leader of the highest term. */
   leader(): SimNode | undefined
-  /** Starts a node that nobody knows yet; undefined when there are enough. */
+  /** Starts a node that is not yet a member. Undefined at the node limit. */
   addNode(): SimNode | undefined
-  /** The same for one that takes the place of another. */
+  /** Like `addNode`, with a higher limit, for replacing a retired node. */
   addSpare(): SimNode | undefined
   after(delay: number, event: SimEvent): void
 }
 
 /** Time units that a path stays clogged, at most: several elections. */
 const CLOG_SPAN = 500
-/** Time units that a node sleeps, at most; where others promised to wait for it, long enough for them to go on without it. */
+/** Maximum pause in time units. With leases, the pause must be long enough for the followers' vote promises to expire. */
 const PAUSE = 300
 const LONG_PAUSE = 1_000
 /** The timers of a node that wakes run before its messages are read. */
 const JUST_BEFORE = 0.001
 
-/** What is asked of the group and what befalls it, drawn from the plan's weights. */
+/** Generates requests and faults according to the plan's weights. */
 export class Workload {
   readonly #group: SimGroup
   readonly #random: Random
@@ -71,7 +71,7 @@ export class Workload {
         return
       }
       case 'lease-read':
-        // Whoever believes to lead is asked, also one that others have replaced.
+        // Ask any node that considers itself leader, including a deposed leader.
         this.#readByLease(
           pick(
             this.#random,
@@ -97,7 +97,7 @@ export class Workload {
     node.act((core) => core.propose(data))
   }
 
-  /** One thing that goes wrong, or is put right. */
+  /** Injects or heals one fault. */
   trouble(): void {
     const { plan, nodes, network, trace } = this.#group
     const act = draw(this.#random, plan.trouble)
@@ -146,7 +146,7 @@ export class Workload {
     this.#group.after(0, { type: 'lease-read', node: id, life, request: ++this.#lastRead })
   }
 
-  /** A leader that trusts its clocks is the one to put to sleep. */
+  /** With lease reads, prefer pausing the leader. */
   #toPause(node: SimNode): SimNode {
     if (this.#group.plan.work['lease-read'] === 0 || this.#random() < 0.5) return node
     return this.#group.leader() ?? node
@@ -156,14 +156,14 @@ export class Workload {
     const { now, plan } = this.#group
     const isMachine = plan.suspendRate > 0 && this.#random() < plan.suspendRate
     node.pause(now + span, isMachine ? 'machine' : 'process')
-    // What was asked meanwhile is read when it wakes, before anything that others have to say.
+    // This read is handled on resume, before any message from other nodes.
     if (plan.work['lease-read'] > 0) this.#readByLease(node)
     if (plan.hastyTimersRate === 0 || this.#random() >= plan.hastyTimersRate) return
     const ticks = Math.floor(span / TICK)
     this.#group.after(span - JUST_BEFORE, { type: 'wake', node: node.id, life: node.life, ticks })
   }
 
-  /** A link breaks, one way or both or only for a moment, and its ends are told that the other one is dead. Both live. */
+  /** Breaks a link in one or both directions, or only briefly. Each end may get a false report that the other is dead. */
   #reset({ id: one }: SimNode, { id: other }: SimNode): void {
     const { network, plan } = this.#group
     for (const [from, to] of [
@@ -200,7 +200,7 @@ export class Workload {
 
   #changeMembership(node: SimNode): void {
     const { nodes } = this.#group
-    // With a member lost for good, no other change: each could take a quorum of what is left.
+    // Repair a lost member first, because any other change could cost the remaining nodes their quorum.
     if (nodes.some(({ isRetired }) => isRetired) && (!node.view.isLeader || this.repair(node))) return
     const change = this.#nextChange(node.config)
     if (change !== undefined) node.act((core) => core.proposeConfChange(change))

@@ -1,6 +1,9 @@
 import { messageOf, SkeinError } from '../base/errors.js'
 
-/** The error for a start that found no room, or no quota, on the disk; undefined when `cause` says something else. LevelDB passes on the system's words, not its code. */
+/**
+ * The startup error for a full disk or exceeded quota, or undefined for any other `cause`. The message is matched too, because
+ * LevelDB does not pass on the system's error code.
+ */
 export function diskFull(file: string, cause: unknown): SkeinError<'ERR_SKEIN_STORAGE'> | undefined {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
   const isFull = code === 'ENOSPC' || code === 'EDQUOT' || /No space left on device|Disk quota exceeded/.test(messageOf(cause))

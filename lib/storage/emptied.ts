@@ -1,4 +1,4 @@
 import { makeKey } from './keyspace.js'
 
-/** Is there from when a damaged database was emptied until its owner removes it. */
+/** Marks a database that was emptied after damage. The key stays until the database's owner removes it. */
 export const emptiedKey: Uint8Array = makeKey('storage', 'emptied')

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.js'
 import { SkeinError } from '../base/errors.js'
 import type { Range } from './storage.js'
 
-/** One step of a key. Sorted: all texts by their UTF-8 bytes, then all numbers by size. */
+/** One component of a key. Strings sort first, by UTF-8 bytes, then numbers by value. */
 export type KeyPart = string | number
 
 const textTag = 0x01
@@ -43,7 +43,7 @@ export function readKey(key: Uint8Array): KeyPart[] {
   return parts
 }
 
-/** All keys that begin with these parts and go on. */
+/** All keys that have these parts as a prefix. */
 export function keysUnder(...parts: readonly KeyPart[]): Range {
   return prefixRange(makeKey(...parts))
 }
@@ -58,7 +58,7 @@ export function prefixRange(prefix: Uint8Array): Range {
 function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
   const last = prefix.findLastIndex((byte) => byte !== 0xff)
   if (last === -1) return undefined
-  // Not slice: of a Buffer it is a view, and the prefix would change with it.
+  // Copy explicitly: `Buffer.slice` returns a view, so the increment would change the prefix.
   const after = Uint8Array.from(prefix.subarray(0, last + 1))
   after[last] = (after[last] as number) + 1
   return after

@@ -11,8 +11,9 @@ type Bytes = ClassicLevel<Uint8Array, Uint8Array>
 
 export interface LevelOptions {
   /**
-   * What happens to a database that cannot be opened or read. `refuse` (default): ERR_SKEIN_CORRUPT. `empty`: it begins anew with nothing but
-   * the key `emptiedKey`, for an owner that can fill it again. The owner leaves at least one key in it: one that holds nothing has lost all.
+   * How to handle an unreadable database. `refuse` (default) throws ERR_SKEIN_CORRUPT. `empty` resets the database to just
+   * `emptiedKey`, for an owner that can refill it. That owner must always keep a key, because an empty database counts as
+   * damaged.
    */
   readonly whenDamaged?: 'refuse' | 'empty'
 }
@@ -40,10 +41,10 @@ export class LevelStorage implements Storage {
     if (whenDamaged === 'refuse') return await LevelStorage.#open(dir)
     const isNew = !(await readdir(dir)).includes('CURRENT')
     let storage = await LevelStorage.#openWhole(dir)
-    // Where every page of its log is lost LevelDB finds nothing, and nothing wrong.
+    // If every page of its log is lost, LevelDB opens empty and reports no error.
     if (storage !== undefined && (isNew || (await storage.#holdsAny()))) return storage
     if (storage === undefined) {
-      // Its LOCK must stay the same file: another process may wait for it.
+      // Keep the LOCK file, because another process may be waiting for it.
       for (const name of await readdir(dir)) if (name !== 'LOCK') await rm(join(dir, name), { recursive: true, force: true })
       storage = await LevelStorage.#open(dir)
     }
@@ -51,12 +52,12 @@ export class LevelStorage implements Storage {
     return storage
   }
 
-  /** Undefined when it is damaged; then it is closed. */
+  /** Opens and scans the database. If it is damaged, closes it and returns undefined. */
   static async #openWhole(dir: string): Promise<LevelStorage | undefined> {
     let storage: LevelStorage | undefined
     try {
       storage = await LevelStorage.#open(dir)
-      // Blocks that cannot be read are found before somebody needs them.
+      // Scan everything now to find unreadable blocks early.
       for await (const _ of storage.range({}));
       return storage
     } catch (error) {
@@ -71,7 +72,7 @@ export class LevelStorage implements Storage {
     const names = await readdir(dir)
     if (!names.includes('CURRENT') && names.some((name) => /\.(ldb|sst|log)$/.test(name)))
       throw corrupt(dir, 'CURRENT is missing')
-    // Not before it is needed: peers and clients that keep nothing on disk start without it and its native part.
+    // Load lazily, so that in-memory peers and clients start without the native module.
     const { ClassicLevel } = await import('classic-level')
     const level: Bytes = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })
     try {
@@ -115,10 +116,10 @@ export class LevelStorage implements Storage {
 
   async batch(writes: readonly Write[], { sync }: BatchOptions): Promise<void> {
     this.#checkOpen()
-    // Level hands each batch to a thread of its own, and threads overtake each other: one at a time keeps the order of the calls.
+    // Level runs batches on a thread pool, which can reorder them. Writing one at a time preserves call order.
     const before = this.#written
     const mine = before.then(() => this.#write(writes, sync))
-    this.#written = mine.catch(() => undefined) // whoever called it is told; those behind it are not held up
+    this.#written = mine.catch(() => undefined) // the caller gets the error, and later batches continue
     await mine
   }
 
@@ -210,8 +211,8 @@ function unusable(dir: string, cause: unknown): SkeinError {
 }
 
 /**
- * LevelDB calls it an invalid argument when a table ends before what it looks for there (its env_posix.cc), or when the description of its
- * files names a version or an order of keys that it does not know; and a file of its own that is gone is damage as well.
+ * LevelDB reports "Invalid argument" for a truncated table (env_posix.cc), and for a manifest with an unknown version or
+ * comparator. A missing database file also counts as damage.
  */
 function isDamage(error: unknown): boolean {
   return (

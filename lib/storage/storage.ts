@@ -36,6 +36,6 @@ export interface Storage extends AsyncDisposable {
   range(range: Range): AsyncIterable<Entry>
   /** Applies all writes or none; a later write to the same key wins. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
   batch(writes: readonly Write[], options: BatchOptions): Promise<void>
-  /** Waits for what was begun and frees the directory. Any number of times. */
+  /** Waits for pending operations and releases the directory. Idempotent. */
   close(): Promise<void>
 }

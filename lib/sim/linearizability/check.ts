@@ -9,10 +9,10 @@ export interface CheckOptions {
   readonly statesMax?: number
 }
 
-/** What came of a check; `states` are the configurations visited over all keys. */
+/** The result of a check. `states` counts the configurations visited over all keys. */
 export type HistoryVerdict =
   | { readonly outcome: 'linearizable'; readonly operations: number; readonly keys: number; readonly states: number }
-  /** `history` is the shortest part of the key's history, from its beginning, that has no legal order; `witness` tells it to people. */
+  /** `history` is the shortest prefix of the key's history without a legal order. `witness` is a readable explanation. */
   | {
       readonly outcome: 'violated'
       readonly key: string
@@ -24,9 +24,8 @@ export type HistoryVerdict =
   | { readonly outcome: 'undecided'; readonly keys: readonly string[]; readonly states: number }
 
 /**
- * Judges whether every key of a history behaved like one register that does each operation at one moment between its
- * invocation and its return. Keys are judged apart, which loses nothing: linearizability is a local property.
- * Of several violated keys the one with the shortest story is told.
+ * Checks that every key behaved like an atomic register. Keys are checked separately, because linearizability is a local
+ * property. If several keys fail, the shortest counterexample is reported.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @see Herlihy, Wing 1990, "Linearizability: a correctness condition for concurrent objects", theorem 1
  */
@@ -67,7 +66,7 @@ function byKey(history: readonly Operation[]): ReadonlyMap<string, readonly Oper
   return keys
 }
 
-/** What had happened by the shortest time at which no order existed any more. A prefix of a linearizable history is linearizable. */
+/** Finds the shortest non-linearizable prefix. Bisection works because every prefix of a linearizable history is linearizable. */
 function shortestBadPrefix(history: readonly Operation[], statesMax: number): readonly Operation[] {
   const returns = history.flatMap(({ returnUs }) => returnUs ?? []).sort((a, b) => a - b)
   let [bad, good] = [returns.length - 1, -1]

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.js'
 import type { Operation, Value } from './history.js'
 
-/** How far a search came: an order of operations that is legal, what the key then holds, and what found no place. */
+/** The furthest point of a search: a legal partial order, the key's value after it, and the operations that did not fit. */
 export interface Deepest {
   readonly order: readonly Operation[]
   readonly holds: Value
@@ -33,7 +33,10 @@ interface Unknown {
   readonly invokeUs: number
 }
 
-/** Which operations have their place, and what the key holds then. Operations before `low` are placed; bit i of `window` is low + i. */
+/**
+ * A search state: the placed operations and the key's value. All operations before `low` are placed. Bit i of `window` stands for
+ * operation low + i.
+ */
 interface Config {
   readonly low: number
   readonly window: bigint
@@ -53,12 +56,11 @@ interface Frontier {
 }
 
 /**
- * Looks for a legal order of one key's operations that respects their times: A comes before B when A returned before B was invoked.
- *
- * Wing and Gong's search with Lowe's memory of configurations, and three rules that cut it without losing an order:
- * what only reads is placed as soon as it fits; an unknown write is placed only right before the operation that sees it
- * (any order can be changed into such a one: an unseen unknown write can as well never have happened); and among equals, what
- * returned first is tried first.
+ * Searches for a legal order of one key's operations, where A precedes B if A returned before B was invoked.
+ * This is Wing and Gong's search with Lowe's memoization. Three rules speed it up without losing a solution:
+ * - A read-only operation is placed as soon as it fits.
+ * - A write of unknown outcome is placed only right before its observer. If unobserved, it may as well not have happened.
+ * - Among equal candidates, the earliest to return is tried first.
  * @param statesMax Configurations visited before giving up as undecided.
  * @see Wing, Gong 1993, "Testing and verifying concurrent objects"; Lowe 2017, "Testing for linearizability"
  */
@@ -129,7 +131,7 @@ class Search {
     for (let at = low; at < this.#known.length; at++, bits >>= 1n) {
       if ((bits & 1n) === 1n) continue
       const { invokeUs, returnUs } = this.#at(at)
-      if (invokeUs > untilUs) break // something that has no place yet had returned before this began
+      if (invokeUs > untilUs) break // an unplaced operation returned before this one began
       next.push(at)
       untilUs = Math.min(untilUs, returnUs)
     }
@@ -265,7 +267,7 @@ function unknownOf(source: Operation, numberOf: (value: Value) => number): Unkno
   return [{ source, from: op === 'put' ? undefined : numberOf(from ?? null), value: numberOf(value), invokeUs }]
 }
 
-/** It fits what the key holds and leaves it as it is. */
+/** True if the operation matches the key's value and does not change it. */
 function onlyReads({ kind, from, value }: Known, holds: number): boolean {
   return (kind === 'get' && value === holds) || (kind === 'mismatch' && from !== holds)
 }

@@ -1,10 +1,10 @@
 import type { Operation, Value } from './history.js'
 import type { Deepest } from './search.js'
 
-/** Lines of the story before the end; what is older had its place. */
+/** Number of placed operations to print. Earlier operations are only counted. */
 const tailMax = 12
 
-/** Tells people why no order of these operations is legal. */
+/** Explains why no order of these operations is legal. */
 export function describeViolation(key: string, history: readonly Operation[], { order, holds, stuck }: Deepest): string {
   const earlier = Math.max(0, order.length - tailMax)
   return [
@@ -16,7 +16,7 @@ export function describeViolation(key: string, history: readonly Operation[], { 
   ].join('\n')
 }
 
-/** One line: when (seconds), who, what, and what came of it. */
+/** One line with the time in seconds, the client, the operation and the outcome. */
 export function describeOperation({ client, op, from, value, ok, refused, invokeUs, returnUs }: Operation): string {
   const until = returnUs === null ? '?' : seconds(returnUs)
   const what =

@@ -4,27 +4,27 @@ import type { Random } from '../../base/random.js'
 export interface Conditions {
   readonly latencyMinMs: number
   readonly latencyMaxMs: number
-  /** Part of all packets that is lost, each way. */
+  /** Fraction of packets lost in each direction. */
   readonly lossRate: number
-  /** Part that arrives twice. */
+  /** Fraction of packets delivered twice. */
   readonly duplicateRate: number
 }
 
 export const calm: Conditions = Object.freeze({ latencyMinMs: 0.5, latencyMaxMs: 1.5, lossRate: 0, duplicateRate: 0 })
 
-/** First wait of TCP before it sends again; doubles each time. */
+/** TCP's initial retransmission timeout, which doubles on each retry. */
 const retransmitMs = 200
-/** Waits of TCP before it asks for a connection again. */
+/** The times at which TCP sends a SYN. */
 const connectRetriesMs = [0, 1000, 3000, 7000]
 
-/** Delay and loss between any two members, and where nothing passes. Members are numbers. */
+/** Simulates delay, loss and partitions. Members are identified by index. */
 export class OverlayNetwork {
   readonly #random: Random
   conditions: Conditions
   /** Sides of a partition; nothing passes between different ones. */
   #sides: ReadonlyMap<number, number> = new Map()
   readonly #cuts = new Set<string>()
-  /** Paths on which a firewall answers in the place of the other end: "refused". */
+  /** Paths on which a firewall rejects connections. */
   readonly #rejecting = new Set<string>()
 
   constructor(conditions: Conditions, random: Random) {
@@ -75,7 +75,7 @@ export class OverlayNetwork {
     return isTwice ? [this.latencyMs(), this.latencyMs()] : [this.latencyMs()]
   }
 
-  /** How long a message on a link takes: what is lost is sent again, later and later. */
+  /** The delay of a message on a link, including retransmissions with exponential backoff. */
   segment(): number {
     const { lossRate } = this.conditions
     let delayMs = this.latencyMs()

@@ -23,7 +23,7 @@ import { RecordPool } from './record-pool.js'
 
 /** Bytes a link adds to one message: frame, channel, TLS record. */
 const frameBytes = 35
-/** A link over which nothing comes any more is given up after this. */
+/** A silent link is closed after this time. */
 const keepAliveMs = 15_000
 const redialMs = 1000
 /** Packets a socket keeps for a process that does not read; more are lost. */
@@ -35,13 +35,13 @@ export interface OverlaySimOptions {
   readonly swim?: SwimOptions
   readonly conditions?: Partial<Conditions>
   /**
-   * `formed` (default): all know each other and hold their links. `cold`: each knows only itself. `apart`: the network was split long
-   * ago, the even from the odd, and each half holds the other dead.
+   * `formed` (default): all members know each other and have their links. `cold`: each member knows only itself. `apart`: even
+   * and odd members have long been partitioned, and each half considers the other dead.
    */
   readonly begin?: 'formed' | 'cold' | 'apart'
 }
 
-/** `down`: its machine refuses for it. `gone`: the machine is silent too. */
+/** `down`: the process is dead and its host refuses connections. `gone`: the host is silent too. */
 export type MemberPhase = 'up' | 'down' | 'gone'
 
 interface SimMember {
@@ -51,16 +51,16 @@ interface SimMember {
   epoch: number
   core: SwimCore
   pausedUntil: number
-  /** Reads one packet at a time, and takes so long for each that nothing else runs meanwhile. */
+  /** Minimum and maximum time for which a slow member blocks on each packet. */
   slowMs: readonly [number, number] | undefined
   readonly inbox: (() => void)[]
-  /** Members it holds a link with. */
+  /** The members linked to this member. */
   readonly links: Set<number>
   wakeAt: number
   neighbours: readonly NodeId[]
   hasLocalFault: boolean
   isDeafToDatagrams: boolean
-  /** Behind something that refuses whoever dials. */
+  /** The member is behind a firewall that refuses inbound connections. */
   isHidden: boolean
   kept: Roster | undefined
   sentPackets: number
@@ -72,7 +72,7 @@ type SimEvent =
   | { readonly type: 'arrive'; readonly member: SimMember; readonly packet: Packet; readonly lane: Lane }
   | { readonly type: 'act'; readonly act: () => void }
 
-/** News as one member reports it. */
+/** A membership event as one member observed it. */
 export interface SimNews {
   readonly atMs: number
   readonly observer: number
@@ -89,7 +89,7 @@ export class OverlaySim {
   readonly #queue = new EventQueue<SimEvent>()
   readonly #members: SimMember[] = []
   readonly #indexes = new Map<NodeId, number>()
-  /** What members kept, by what their tables amount to: thousands that knew the same start from one roster. */
+  /** Saved rosters by digest, so that thousands of members with the same table share one roster. */
   readonly #rosters = new Map<string, Roster>()
   readonly #pool: RecordPool
   readonly #watchers: ((news: SimNews) => void)[] = []
@@ -108,7 +108,7 @@ export class OverlaySim {
       this.#indexes.set(id, index)
       this.#members.push(this.#member(index, id, rosters[index % rosters.length] as Roster))
     }
-    // A cluster that has formed holds its links already: they are made without anybody noticing.
+    // A formed cluster already has its links, so create them instantly.
     const isFormed = begin !== 'cold'
     for (const member of this.#members) this.#carry(member, member.core.start(0), isFormed)
   }
@@ -156,7 +156,7 @@ export class OverlaySim {
     return this.#members.filter(({ phase }) => phase === 'up').map(({ index }) => index)
   }
 
-  /** True when all that run know each other, and the same of everyone. */
+  /** True when all running members know each other and have identical tables. */
   get isConverged(): boolean {
     const live = this.#members.filter(({ phase }) => phase === 'up')
     const first = live[0]?.core
@@ -186,7 +186,7 @@ export class OverlaySim {
       else if (this.nowMs >= end) isOver = true
       else this.after(Math.min(everyMs, end - this.nowMs), look)
     }
-    // Without a condition nothing is looked at but the end.
+    // The first check comes after `everyMs`, or at the end of a shorter run.
     this.after(durationMs <= everyMs ? durationMs : Math.min(everyMs, durationMs), look)
     while (!isOver) {
       const event = this.#queue.next()
@@ -217,7 +217,7 @@ export class OverlaySim {
     }
   }
 
-  /** The process starts again, one epoch on, from what it kept. */
+  /** Restarts the process from its saved roster, with the next epoch. */
   restart(index: number): void {
     const member = this.#at(index)
     if (member.phase === 'up') this.kill(index)
@@ -230,40 +230,40 @@ export class OverlaySim {
     this.#carry(member, member.core.start(this.nowMs))
   }
 
-  /** The process stands still while its machine lives; then its timers run before it reads, as Node does it. */
+  /** Pauses the process while its host stays up. On resume, timers fire before packets are read, as in Node. */
   pause(index: number, durationMs: number): void {
     const member = this.#at(index)
     member.pausedUntil = this.nowMs + durationMs
     this.after(durationMs, () => this.#resume(member))
   }
 
-  /** From now on each packet takes so long to be read, and timers wait for it; undefined ends it. */
+  /** Makes each packet block the member, timers included, for a time in this range. Undefined restores normal speed. */
   slow(index: number, perPacketMs: readonly [number, number] | undefined): void {
     this.#at(index).slowMs = perPacketMs
   }
 
-  /** Its own network fails: whatever it does ends in a local error. */
+  /** Makes all of the member's network operations fail with a local error. */
   setLocalFault(index: number, hasFault: boolean): void {
     this.#at(index).hasLocalFault = hasFault
   }
 
-  /** Datagrams to and from it are filtered out, or pass again. */
+  /** Blocks or unblocks datagrams to and from the member. */
   filterDatagrams(index: number, filter: 'on' | 'off' = 'on'): void {
     this.#at(index).isDeafToDatagrams = filter === 'on'
   }
 
-  /** From now on it can dial out, and whoever dials it is refused; links that are up stay. */
+  /** Refuses new inbound connections to the member. Outbound dials and existing links still work. */
   hide(index: number): void {
     this.#at(index).isHidden = true
   }
 
-  /** Runs something on a member's core now and carries out what comes of it. */
+  /** Runs `act` on a member's core and carries out the effects. */
   command(index: number, act: (core: SwimCore, nowMs: number) => readonly Effect[]): void {
     const member = this.#at(index)
     this.#carry(member, act(member.core, this.nowMs))
   }
 
-  /** A link between two that know nothing of each other yet: how a newcomer comes in. */
+  /** Links two members that do not know each other yet, as in a join. */
   connect(from: number, to: number): void {
     this.#dial(this.#at(from), this.#at(to))
   }
@@ -309,7 +309,7 @@ export class OverlaySim {
         const { member } = event
         if (member.phase !== 'up' || member.epoch !== event.epoch || member.wakeAt > this.nowMs) return
         member.wakeAt = Number.POSITIVE_INFINITY
-        // A paused process looks at its timers when it comes back, a busy one when it has read what it reads.
+        // A paused process runs its timers on resume, and a slow process after the current packet.
         if (member.pausedUntil > this.nowMs || member.inbox.length > 0) return
         this.#carry(member, member.core.wakeAtMs <= this.nowMs ? member.core.tick(this.nowMs) : [])
         return
@@ -326,7 +326,7 @@ export class OverlaySim {
     return slowMs !== undefined || pausedUntil > this.nowMs
   }
 
-  /** What arrives at a process that does not read just now. */
+  /** Queues input for a paused or slow process. */
   #queueUp(member: SimMember, read: () => readonly Effect[]): void {
     if (member.phase !== 'up') return
     if (member.inbox.length >= inboxMax) return
@@ -337,7 +337,7 @@ export class OverlaySim {
     if (member.slowMs !== undefined && member.inbox.length === 1) this.#readNext(member)
   }
 
-  /** Reads one packet after a while in which nothing else runs; then what timers are due, then the next. */
+  /** Blocks for a while, reads one packet, fires due timers, and continues with the next packet. */
   #readNext(member: SimMember): void {
     const [least, most] = member.slowMs ?? [0, 0]
     this.after(least + this.#random() * (most - least), () => {
@@ -422,7 +422,7 @@ export class OverlaySim {
     this.after(keepAliveMs, () => this.#giveUp(member, to))
   }
 
-  /** A link that carries nothing any more ends in silence at both ends. */
+  /** Times out a partitioned link at both ends. */
   #giveUp(one: SimMember, other: SimMember): void {
     const { index: a } = one
     const { index: b } = other
@@ -462,7 +462,7 @@ export class OverlaySim {
     })
   }
 
-  /** Makes a link one member wants to hold, and tries again while it does. */
+  /** Dials a neighbour, and retries as long as the member wants the link. */
   #want(member: SimMember, to: SimMember, isInstant = false): void {
     if (member.links.has(to.index)) return
     if (isInstant) {
@@ -501,7 +501,7 @@ export class OverlaySim {
     return [...links].sort((one, other) => one - other).map((index) => this.#at(index))
   }
 
-  /** What it would find on its disk when it starts again. */
+  /** The roster that the member would load from disk on restart. */
   #rosterOf(core: SwimCore): Roster {
     const known = `${core.digest}/${core.knownCount}`
     const kept = this.#rosters.get(known) ?? rosterOf(core.snapshot())
@@ -531,7 +531,7 @@ function freshRecord(id: NodeId, index: number, { lanes }: ResolvedSwimOptions):
 
 const sides = [0, 1]
 
-/** What one half knows at the end of a long partition: the other half died, as two of its own saw. */
+/** One half's records after a long partition: each member of the other half is dead, with two accusers. */
 function seenFrom(side: number, fresh: readonly MemberRecord[]): MemberRecord[] {
   const isOurs = (index: number): boolean => index % sides.length === side
   const ours = fresh.filter((_, index) => isOurs(index)).map(({ id }) => id)

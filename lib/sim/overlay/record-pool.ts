@@ -1,12 +1,12 @@
 import { hashText, mix } from '../../base/hash.js'
 import type { MemberRecord, Share } from '../../overlay/swim/index.js'
 
-/** Words on one member that are going round at a time: its last, those before it, each with what this and that accuser testified. */
+/** Pool slots per member: room for its current and earlier records, each with different sets of accusers. */
 const wordsOfOne = 128
 
 /**
- * One object for all records that say the same: what 10,000 members know of 10,000 would be 100 million. It remembers the last record
- * of each hash; what it forgets is made once more, and costs memory only.
+ * Interns equal records. Otherwise 10,000 members would hold 100 million objects. The pool keeps the last record for each hash,
+ * so a collision only costs memory.
  */
 export class RecordPool {
   readonly #slots: (MemberRecord | undefined)[]

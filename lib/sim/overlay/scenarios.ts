@@ -3,7 +3,7 @@ import type { SwimOptions } from '../../overlay/swim/index.js'
 import type { Conditions } from './conditions.js'
 import { OverlaySim } from './overlay-sim.js'
 
-/** What every scenario can be told. */
+/** Options common to all scenarios. */
 export interface ScenarioOptions {
   readonly members: number
   readonly seed: number
@@ -11,15 +11,15 @@ export interface ScenarioOptions {
   readonly swim?: SwimOptions
 }
 
-/** When a death was first and last found out, from its moment; undefined when it was not. */
+/** Time from a death to its first and last detection. Undefined if it was not detected. */
 export interface Detection {
   readonly firstMs: number | undefined
   readonly allMs: number | undefined
-  /** When a given one of those that live knew of the first: a leader, which acts on it. */
+  /** Time until one fixed survivor, standing in for the leader, detected the first death. */
   readonly leaderMs: number | undefined
 }
 
-/** One or more members die at once, as a process (its machine refuses for it) or with their machines. */
+/** Kills one or more members at once: only their processes (connections are refused), or their whole machines. */
 export function detectDeath(options: ScenarioOptions, how: 'process' | 'machine', part = 0): Detection {
   const sim = new OverlaySim(options)
   const random = seededRandom(options.seed + 7)
@@ -49,7 +49,7 @@ export function detectDeath(options: ScenarioOptions, how: 'process' | 'machine'
   return { firstMs, allMs, leaderMs }
 }
 
-/** How long one member's news takes to 99 % and to all. */
+/** Time for one member's update to reach 99 % of the members, and all of them. */
 export function broadcast(options: ScenarioOptions): { readonly mostMs: number | undefined; readonly allMs: number | undefined } {
   const sim = new OverlaySim(options)
   sim.run(1500)
@@ -66,19 +66,19 @@ export function broadcast(options: ScenarioOptions): { readonly mostMs: number |
   return { allMs: sim.runUntil(() => heard.size === others, 60_000), mostMs }
 }
 
-/** What went on among members that all live. */
+/** Statistics of a run in which no member dies. */
 export interface Peace {
-  /** One live member held dead by another, counted each time. */
+  /** How often a live member was declared dead by another member. */
   readonly falseDead: number
   readonly suspicions: number
   readonly nodeHours: number
   readonly packetsPerSecond: number
   readonly bytesPerSecond: number
-  /** CPU of this process for one member's second, in milliseconds: cores and simulator together. */
+  /** CPU milliseconds per member and simulated second, including the simulator's own work. */
   readonly cpuMsPerSecond: number
 }
 
-/** Runs for `durationMs` while `disturb` does what it likes, and counts accusations of the living. */
+/** Runs for `durationMs` under the faults of `disturb`, and counts false accusations. */
 export function keepPeace(
   options: ScenarioOptions,
   durationMs: number,
@@ -121,7 +121,7 @@ export function pauseInTurns(count: number, pausedMs: number, awakeMs: number): 
   }
 }
 
-/** `count` members stand still over and over, each time for as long as chance says, and go on for `awakeMs` between. */
+/** Repeatedly pauses `count` members for a random time, with `awakeMs` between pauses. */
 export function stallAtRandom(
   count: number,
   [leastMs, mostMs]: readonly [number, number],
@@ -140,7 +140,7 @@ export function stallAtRandom(
   }
 }
 
-/** Two halves are apart for `apartMs`; how long after they meet again until all hold the same of all. */
+/** Partitions the group in half for `apartMs`. Returns the time from healing to convergence. */
 export function healPartition(options: ScenarioOptions, apartMs: number): number | undefined {
   const sim = new OverlaySim(options)
   sim.run(2000)
@@ -151,7 +151,7 @@ export function healPartition(options: ScenarioOptions, apartMs: number): number
   return sim.runUntil(() => sim.isConverged, 120_000)
 }
 
-/** Two halves that have long held each other dead meet again; how long until all hold the same of all. */
+/** Reconnects two halves that have long considered each other dead. Returns the time to convergence. */
 export function meetAgain(options: ScenarioOptions): number | undefined {
   const sim = new OverlaySim({ ...options, begin: 'apart' })
   sim.run(2000)
@@ -159,7 +159,7 @@ export function meetAgain(options: ScenarioOptions): number | undefined {
   return sim.runUntil(() => sim.isConverged, 120_000)
 }
 
-/** One process starts again under its id; how long until all have taken its new epoch. */
+/** Restarts one process under the same id. Returns the time until all members know its new epoch. */
 export function restartOne(options: ScenarioOptions): number | undefined {
   const sim = new OverlaySim(options)
   sim.run(2500)
@@ -174,7 +174,7 @@ export function restartOne(options: ScenarioOptions): number | undefined {
   )
 }
 
-/** All processes start again within `spreadMs` from what they kept; how long after the last until all hold the same of all. */
+/** Restarts all processes from their saved rosters within `spreadMs`. Returns the time from then to convergence. */
 export function restartAll(options: ScenarioOptions, spreadMs: number): number | undefined {
   const sim = new OverlaySim(options)
   sim.run(2500)
@@ -186,7 +186,7 @@ export function restartAll(options: ScenarioOptions, spreadMs: number): number |
   return sim.runUntil(() => sim.isConverged, 120_000)
 }
 
-/** Members that know one seed each come in within `spreadMs`; how long after the last until all hold the same of all. */
+/** Joins all members within `spreadMs`, each through one seed member. Returns the time from then to convergence. */
 export function joinAll(options: ScenarioOptions, spreadMs: number): number | undefined {
   const sim = new OverlaySim({ ...options, begin: 'cold' })
   for (let index = 1; index < options.members; index++)
