@@ -13,20 +13,20 @@ function newest(path) {
   const stat = statSync(path, { throwIfNoEntry: false })
   if (stat === undefined) return 0
   if (!stat.isDirectory()) return stat.mtimeMs
-  // A directory's own time tells of what was removed or renamed.
+  // A directory's own time changes when a file in it is removed or renamed.
   return readdirSync(path).reduce((latest, name) => Math.max(latest, newest(join(path, name))), stat.mtimeMs)
 }
 
 const builtAt = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? 0
 const fresh = builtAt >= sources.reduce((latest, name) => Math.max(latest, newest(join(root, name))), 0)
 if (!(process.argv.includes('--if-stale') && fresh)) {
-  const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+  const tsc = join(root, 'node_modules', 'typescript-native', 'bin', 'tsc')
   if (!existsSync(tsc)) {
     console.error('build: typescript is not installed; run `npm ci` first')
     process.exit(1)
   }
   const startedAt = new Date()
-  const { status } = spawnSync(process.execPath, [tsc, '-p', root], { stdio: ['ignore', 2, 2] }) // a benchmark's output is its own
+  const { status } = spawnSync(process.execPath, [tsc, '-p', root], { stdio: ['ignore', 2, 2] }) // stdout stays free for a benchmark's JSON
   if (status !== 0) process.exit(status ?? 1)
   const { bundle } = await import('./bundle.mjs')
   await bundle(root)

@@ -1,13 +1,13 @@
-// Makes what is published: lib/ as few files in dist/npm/, and the types that its entries lead to beside them. A process that imports
-// the package reads some ten files instead of some three hundred, which halves what its start costs. Also what a benchmark starts by the
-// hundred, as an app that is deployed as one file.
+// Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
+// Importing ten files instead of hundreds halves the cost of a start.
+// Also bundles the programs that benchmarks start by the hundred.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import ts from 'typescript'
 
-/** Entries by the name of their file. What is started by file stands beside its starter, as it does in lib/: all in one folder. */
+/** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
 const entries = {
   index: 'lib/index.ts',
   raft: 'lib/raft/index.ts',
@@ -22,15 +22,15 @@ const entries = {
 const programs = new Set(['cli', 'peer-process', 'janitor'])
 
 /**
- * CommonJS packages, and how what is used of them is exported. Imported, each of their files goes through Node's loader of modules; required, they
- * cost a process that imports this package a quarter less. Bundlers take the packages themselves, by `imports` in package.json.
+ * CommonJS packages, and how their used parts are exported. `require` bypasses Node's module loader and saves a quarter of the
+ * time of importing skein. Bundlers take the packages themselves, through `imports` in package.json.
  */
 const required = {
   ws: 'export const { WebSocket, WebSocketServer } =',
   debug: 'export default',
 }
 
-/** Of dist/lib/ as tsc wrote it. */
+/** Needs the declarations that tsc wrote to dist/lib/. */
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
@@ -43,7 +43,7 @@ export async function bundle(root) {
     )
   const members = join(root, 'dist', 'bench', 'overlay')
   for (const name of readdirSync(members)) if (name.endsWith('.cache')) rmSync(join(members, name))
-  // Of what comes from V8's code cache nothing can `import()`.
+  // Code that is loaded from V8's code cache cannot use `import()`.
   const supported = { 'dynamic-import': false }
   const app = { format: 'iife', packages: 'bundle', external: ['classic-level'], minify: true, supported }
   for (const [name, file] of Object.entries({ member: 'member.bundle', 'idle-peers': 'idle-peers.bundle', start: 'start' }))
@@ -54,7 +54,7 @@ export async function bundle(root) {
     if (!programs.has(name)) copyTypes(join(root, 'dist', source.replace(/\.ts$/, '.d.ts')))
   }
 
-  /** With all it refers to. */
+  /** Copies a declaration file and every file that it refers to. */
   function copyTypes(file) {
     if (copied.has(file)) return
     copied.add(file)
@@ -90,7 +90,7 @@ const requiring = {
   },
 }
 
-/** esbuild keeps those inside classes; they are a twelfth of what is published, and stand in the types already. */
+/** esbuild keeps comments inside classes. They would be a twelfth of the package, and the declarations have them already. */
 const withoutComments = {
   name: 'without comments',
   setup({ onLoad, initialOptions }) {

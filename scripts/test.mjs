@@ -1,14 +1,16 @@
-// Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. With paths: only these files of tests.
-// `--node VERSION`, any number of times: on that version of Node too, those tests that compute and do not wait.
+// Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
+// `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` lists the time of every file.
+// `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { delimiter, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
+import { isInSuite, kindOf, longest, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -16,60 +18,32 @@ process.chdir(root)
 const tests = join('dist', 'test')
 const bin = (name) => join(root, 'node_modules', '.bin', name)
 
-const checks = [
+const lints = [
   ['formatting and lint (biome)', bin('biome'), 'check', '.'],
-  ['lint with types (eslint)', bin('eslint'), '.'],
+  ['lint with types (oxlint)', bin('oxlint'), '--type-aware'],
+]
+const packageChecks = [
   ['package is well formed (publint)', bin('publint'), '--strict'],
   ['types resolve for consumers (attw)', bin('attw'), '--pack', '.', '--profile', 'esm-only', '--no-emoji'],
   ['docs/errors.md says what lib/base/errors.ts says', process.execPath, 'scripts/errors-doc.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]
 
-/** Begun first, so that at the end no processor waits for one of them. */
-const longest = [
-  'overlay/namespaces',
-  'cluster/founding',
-  'cluster/security',
-  'raft/mutants',
-  'cluster/network-faults',
-  'chaos/chaos',
-  'cluster/demo',
-  'cluster/suspended',
-  'cluster/nat',
-  'cluster/roles',
-  'sim/raft',
-]
-
-/** Where tests mostly wait: for timers, processes, networks. */
-const waiting = [
-  'chaos/',
-  'cli/',
-  'cluster/',
-  'drivers/',
-  'examples/',
-  'overlay/namespaces',
-  'overlay/datagram/',
-  'overlay/transport/',
-  'peer/membership/live-membership',
-  'scripts/',
-  'raft/autopilot/',
-]
-
-/**
- * The same on every version of Node: what looks at the repository or at other tests, and long simulations of code that uses none of its
- * modules.
- */
-const once = ['architecture', 'docs', 'package', 'raft/mutants', 'sim/raft', 'sim/mutants']
-
-/** Two at most: a container may have fewer than the machine it sees, and clusters in real time disturb each other. */
+/** At most two: a container may have fewer processors than it sees, and clusters in real time disturb each other. */
 const processors = Math.min(2, availableParallelism())
 
 const counts = { passed: 0, failed: 0, skipped: 0 }
 const seconds = new Map()
 const { positionals: asked, values } = parseArgs({
   allowPositionals: true,
-  options: { node: { type: 'string', multiple: true, default: [] } },
+  options: {
+    node: { type: 'string', multiple: true, default: [] },
+    suite: { type: 'string', default: 'all' },
+    times: { type: 'boolean' },
+  },
 })
+if (!suites.includes(values.suite)) throw new Error(`--suite: expected one of ${suites.join(', ')}, got ${values.suite}`)
+const checks = { all: [...lints, ...packageChecks], quick: lints }[values.suite] ?? []
 const ending = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
@@ -81,16 +55,21 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 }
 if (await check('types check and the build is made', process.execPath, 'scripts/build.mjs', '--if-stale')) {
   const startedAt = performance.now()
-  const files = asked.length > 0 ? asked.map((path) => relative(tests, path)) : inOrder(testFiles(tests))
-  const jobs = files.map((file) => fileJob(file))
+  const files =
+    asked.length > 0
+      ? asked.map((path) => relative(tests, path))
+      : inOrder(testFiles()).filter((file) => isInSuite(values.suite, nameOf(file)))
+  const pure = files.filter((file) => isInSuite('quick', nameOf(file)))
+  const batches = asked.length > 0 ? pure.map((file) => [file]) : byFolder(pure)
+  const alone = files.filter((file) => !pure.includes(file)).map((file) => [file])
+  const jobs = [...alone, ...batches].map((batch) => testJob(batch))
   // The longest check is as long as a long file of tests.
   if (asked.length === 0)
     jobs.splice(longest.length, 0, ...checks.map((each) => ({ kind: 'computes', run: () => check(...each) })))
   const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
-  const computing = files.filter((file) => kindOf(file) === 'computes' && !once.includes(nameOf(file)))
-  jobs.push(...versions.flatMap((each) => computing.map((file) => fileJob(file, each))))
+  jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
   await runInLanes(jobs, processors, ending.signal)
-  const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
+  const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, values.times ? undefined : 12)
   console.log(
     `${files.length} test files in ${secondsSince(startedAt)} s; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`,
   )
@@ -133,16 +112,32 @@ async function otherNode(version) {
   }
 }
 
-/** @param other `{ version, program }` of another Node than this one. */
-function fileJob(file, other) {
-  const name = `${other === undefined ? '' : `node ${other.version}: `}${nameOf(file)}`
+function byFolder(files) {
+  const folders = new Set(files.map((file) => topFolder(file)))
+  return [...folders].map((folder) => files.filter((file) => topFolder(file) === folder))
+}
+
+function topFolder(file) {
+  return file.split('/')[0]
+}
+
+/**
+ * Runs the files in one process.
+ * @param other `{ version, program }` of another Node than this one.
+ */
+function testJob(files, other) {
+  const [file] = files
+  const isBatch = files.length > 1
+  const paths = files.map((each) => join(tests, each))
+  const name = `${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
   const run = async () => {
     const node = other === undefined ? process.execPath : await other.program
     if (node === undefined) return
     const startedAt = performance.now()
-    const { passed, failed, skipped, words } = await runTapFile(name, join(tests, file), {
+    const { passed, failed, skipped, words } = await runTapFile(name, isBatch ? 'scripts/test/batch.mjs' : paths[0], {
       node,
-      args: other && [`node-${other.version}`],
+      args: isBatch || other !== undefined ? [`${topFolder(file)}-${other?.version ?? 'own'}`] : [],
+      variables: { SKEIN_TEST_FILES: paths.join(delimiter) },
     })
     seconds.set(name, secondsSince(startedAt))
     counts.passed += passed
@@ -150,27 +145,24 @@ function fileJob(file, other) {
     counts.skipped += skipped
     if (failed > 0) console.log(`\n${words}`)
   }
-  return { kind: kindOf(file), run }
-}
-
-function kindOf(file) {
-  return waiting.some((start) => nameOf(file).startsWith(start)) ? 'waits' : 'computes'
+  return { kind: kindOf(nameOf(file)), run }
 }
 
 function nameOf(file) {
   return file.replace(/\.test\.js$/, '')
 }
 
-function testFiles(folder) {
-  const paths = readdirSync(folder, { recursive: true }).filter((path) => path.endsWith('.test.js'))
-  return paths.sort()
+/** Lists the sources, because dist/ still holds the files that were moved or removed since an earlier build. */
+function testFiles() {
+  const paths = readdirSync('test', { recursive: true }).filter((path) => path.endsWith('.test.ts'))
+  return paths.map((path) => path.replace(/ts$/, 'js')).sort()
 }
 
 /** The longest, then the rest. */
 function inOrder(files) {
   const first = longest.map((name) => `${name}.test.js`)
   const gone = first.find((file) => !files.includes(file))
-  if (gone !== undefined) throw new Error(`${gone} is named among the longest in scripts/test.mjs, and is not there`)
+  if (gone !== undefined) throw new Error(`${gone} is named among the longest in scripts/test/suites.mjs, and is not there`)
   return [...first, ...files.filter((file) => !first.includes(file))]
 }
 

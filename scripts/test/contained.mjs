@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const CLEANING_MS = 2_000
 const ASK_AGAIN_MS = 50
 
-/** What runs now. */
+/** The commands that are running. */
 const all = new Set()
 
 /**
@@ -51,7 +51,7 @@ function killGroup(leader) {
   try {
     if (leader !== undefined) process.kill(-leader, 'SIGKILL')
   } catch {
-    // Nobody of the group is left.
+    // The group has no process left.
   }
 }
 

@@ -1,4 +1,4 @@
-// Runs one file of tests as a process of its own and counts what it says.
+// Runs one file of tests as a process of its own and counts its results.
 import { readdirSync, rmSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -7,7 +7,7 @@ import { startContained } from './contained.mjs'
 
 /** A file that takes longer hangs: the longest takes about a minute, and some minutes where others keep the machine busy. */
 const LIMIT_MS = 300_000
-/** How long a file may take in its own eyes, unless it says otherwise: it then tells which test hangs. */
+/** Tap's own limit, unless a file sets another. It is shorter, so that tap can report which test hangs. */
 const TAP_LIMIT_SECONDS = 240
 const STDERR_MAX = 4_000
 
@@ -15,11 +15,17 @@ const STDERR_MAX = 4_000
  * Resolves to `{ passed, failed, skipped, words }`; `words` tells what failed, each failure with its path of names.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
  * @param options.args Arguments for the file: tap names its temporary directories after them, so that the file can run twice at once.
- * @param options.limitMs After this long it is ended, with all that it started.
+ * @param options.variables Further environment variables.
+ * @param options.limitMs After this time the file is killed, with every process that it started.
  */
-export async function runTapFile(name, path, { node = process.execPath, args = [], limitMs = LIMIT_MS } = {}) {
-  // What asks for `node` by name gets the same one.
-  const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH}`, TAP_TIMEOUT: String(TAP_LIMIT_SECONDS) }
+export async function runTapFile(name, path, { node = process.execPath, args = [], variables, limitMs = LIMIT_MS } = {}) {
+  // A test that starts `node` by name gets the same version.
+  const env = {
+    ...process.env,
+    ...variables,
+    PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
+    TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
+  }
   const { child, killGroup, ended } = startContained(node, ['--enable-source-maps', path, ...args], { env })
   const counts = { passed: 0, failed: 0, skipped: 0 }
   const words = []
@@ -41,7 +47,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
   ])
   clearTimeout(timer)
   if (end !== 0) removeFixtures(path)
-  // What no test owns: a file that crashed, left a handle open or holds no test.
+  // Failures outside any test: a file that crashed, left a handle open or holds no test.
   const isEmpty = end === 0 && results.count === 0 && results.plan.skipReason === 'no tests found'
   if (results.plan.skipAll && !isEmpty) counts.skipped++
   if (late !== undefined) {
@@ -91,7 +97,7 @@ function followTests(stdout) {
   return () => ({ names: [...names], last })
 }
 
-/** Of a file that was ended in the middle: tap names them after the file, and removes them at the end of each test. */
+/** Removes the test directories of a file that was killed. Tap names them after the file. */
 function removeFixtures(path) {
   const fixtures = join('.tap', 'fixtures')
   const start = path.replace(/[^a-zA-Z0-9._-]+/g, '-')

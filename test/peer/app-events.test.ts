@@ -11,7 +11,7 @@ t.test('a listener that throws becomes a warning of the process, with where it t
   events.tell('leader', { leader: 'a', term: 1 })
   const [warning] = (await warned) as [Error & { detail: string }]
   t.equal(warning.message, "a listener for 'leader' threw: app bug")
-  t.match(warning.detail, /app-code\.test/)
+  t.match(warning.detail, /app-events\.test/)
 })
 
 t.test('a logger that throws is warned of once, and the others get their lines', async (t) => {

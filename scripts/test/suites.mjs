@@ -1,0 +1,98 @@
+// Says which test files belong to which suite, and how each file uses the machine. A name is a path below test/, or its beginning.
+
+/** Suites that `npm test` leaves out, because they test the tests, the benchmarks or the prose rather than the product. */
+const separate = {
+  mutants: ['raft/mutants', 'sim/mutants'],
+  bench: ['bench/'],
+  prose: ['prose', 'raft/readme', 'overlay/readme'],
+}
+
+/** Files that mostly wait for timers, processes, networks, engines or browsers. */
+const waiting = [
+  'chaos/',
+  'cli/',
+  'cluster/',
+  'drivers/',
+  'examples/',
+  'overlay/namespaces',
+  'overlay/datagram/',
+  'overlay/transport/',
+  'peer/membership/live-membership',
+  'scripts/',
+  'system/',
+  'raft/autopilot/',
+]
+
+/** Files that compute, but use real disks, timers, processes or the repository. */
+const impure = [
+  'architecture',
+  'docs',
+  'package',
+  'manager/damaged-database',
+  'peer/app-events',
+  'raft/hard-times',
+  'raft/lease',
+  'raft/lost-state',
+  'raft/membership-races',
+  'raft/raft',
+  'raft/runner/chaos',
+  'raft/runner/elections/ticker',
+  'raft/runner/metrics',
+  'raft/runner/raft-runner',
+  'raft/runner/snapshots/snapshots',
+  'raft/stalls',
+  'raft/wal/fire',
+  'raft/wal/inspect',
+  'raft/wal/real-disk',
+  'storage/storage',
+]
+
+/** Seeded simulations and fuzzing that take several seconds a file. */
+const simulations = [
+  'dispatcher/leader-change',
+  'dispatcher/registration-limit',
+  'fuzz/',
+  'overlay/gossip/attack',
+  'overlay/gossip/field-bugs',
+  'overlay/gossip/large',
+  'overlay/swim/attack',
+  'overlay/swim/field-',
+  'overlay/swim/news',
+  'overlay/swim/storms',
+  'overlay/swim/swim-runner',
+  'overlay/swim/targets',
+  'peer/discovery/network-gossip',
+  'peer/keys/certificate-renewal',
+  'peer/membership/peer-membership',
+  'sim/',
+]
+
+/** These files start first, so that no processor waits for one of them at the end. */
+export const longest = [
+  'overlay/namespaces',
+  'cluster/founding',
+  'cluster/security',
+  'cluster/network-faults',
+  'chaos/chaos',
+  'cluster/demo',
+  'cluster/suspended',
+  'cluster/nat',
+  'cluster/roles',
+  'sim/raft',
+]
+
+export const suites = ['all', 'quick', ...Object.keys(separate)]
+
+export function isInSuite(suite, name) {
+  if (suite in separate) return isAmong(separate[suite], name)
+  if (isAmong(Object.values(separate).flat(), name)) return false
+  return suite === 'all' || !isAmong([...waiting, ...impure, ...simulations], name)
+}
+
+export function kindOf(name) {
+  return isAmong(waiting, name) ? 'waits' : 'computes'
+}
+
+function isAmong(beginnings, name) {
+  return beginnings.some((start) => name.startsWith(start))
+}
