@@ -13,7 +13,7 @@ import { atMost, machine, median, print, readArguments } from './report.js'
 // Compiled to dist/bench/.
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 
-/** Docker Swarm 20.10, three managers on the same kind of machine, measured apart: Docker is not started by this script. */
+/** Docker Swarm 20.10 with three managers, measured separately on the same kind of machine. */
 const swarm = { firstReplicaMs: 1_700, writeAfterKillMs: 12_200, healedMs: 46_000 }
 
 interface Run {
@@ -23,7 +23,7 @@ interface Run {
   readonly healedAfterLeaderKill: number
 }
 
-/** One story through `npm start`; the first two times are taken here, from outside, so that npm and loading count. */
+/** Runs the demo once through `npm start`. The first two times are measured from outside, to include npm and module loading. */
 async function play(): Promise<Run> {
   const startedMs = performance.now()
   const child = spawn('npm', ['start', '--silent', '--', '--script', '--format', 'json'], {

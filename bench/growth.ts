@@ -1,6 +1,6 @@
 /**
- * What the keys of a manager cost: a start with 250,000 of them that were written in random order, a new key among many, memory and disk. And
- * how long it answers nobody while an app works with 100,000 replicas.
+ * Measures a manager with 250,000 keys written in random order: start time, insert cost, memory and disk. Also measures its
+ * longest event-loop stall with 100,000 replicas.
  *
  *     npm run bench:growth -- [--format text|json]
  */
@@ -27,7 +27,7 @@ import { atMost, machine, print, type Row, readArguments, toTell } from './repor
 import { measureTurns } from './turns.js'
 
 const keys = 250_000
-/** So many are written behind the newest snapshot: a fifth of all, as the rule for snapshots of a large state allows. */
+/** Keys written after the newest snapshot: a fifth of the total, which the snapshot rule for large states allows. */
 const behindSnapshot = 50_000
 const valueBytes = 300
 const perWrite = 5_000
@@ -56,14 +56,14 @@ interface Identity {
   readonly raftId: number
 }
 
-/** Gives a stopped manager a snapshot with most keys, and behind it a log with one command for each of the others. */
+/** Gives a stopped manager a snapshot with most keys, followed by one log entry for each remaining key. */
 async function fill(dir: string): Promise<void> {
   const { cluster, raftId: nodeId } = JSON.parse(readFileSync(join(dir, 'identity.json'), 'utf8')) as Identity
   const dataKey = (await new KeyStore(dir).read(undefined))?.dataKey
   if (dataKey === undefined) throw new Error(`${dir}: no data key`)
   const sealing = { cluster, dataKey }
   const raftDir = join(dir, 'raft')
-  // Its tables are what it found; nothing else writes into these.
+  // The cast to mutable tables is safe, because nothing else writes to them.
   const tables = (await tablesOfLog(raftDir, { sealing, clock: processClock, random: processRandom })) as Tables
   const { disk, contents } = await RaftDisk.open({ dir: raftDir, clusterId: cluster, nodeId })
   const { hardState, entries } = contents
@@ -90,7 +90,7 @@ async function fill(dir: string): Promise<void> {
   await disk.close()
 }
 
-/** In a process of its own: a start, until the manager answers with what it holds. */
+/** Runs in a child process: starts the manager and waits until it serves a read. */
 async function start(dir: string): Promise<void> {
   const peer = await createPeer({ dir, availability: 'drain' })
   await peer.kv.get('none')
@@ -111,7 +111,7 @@ async function started(dir: string): Promise<Started> {
   return result
 }
 
-/** Microseconds of processor for a new key and its removal, in tables that hold so many. */
+/** CPU microseconds to insert and delete one key in a store with `count` keys. */
 async function changeUs(count: number): Promise<number> {
   const store = await Store.open({ clock: new ManualClock(), random: seededRandom(1) })
   let index = 0

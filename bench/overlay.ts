@@ -1,16 +1,20 @@
 /**
- * Membership beside hashicorp's memberlist: the table of targets in the simulator, and members that are processes of this machine.
+ * Compares membership with HashiCorp's memberlist, in the simulator and with real processes.
  *
- *     npm run -s bench:overlay -- [--format text|json] [--only PARTS] [--sim] [--targets T3,T5] [--sizes 3,1000] [--seeds 2-4] [--members 100] [--kills 20] [--minutes 10]
+ *     npm run -s bench:overlay -- [--format text|json] [--only PARTS] [--sim] [--targets T3,T5] [--sizes 3,1000]
+ *       [--seeds 2-4] [--members 100] [--kills 20] [--minutes 10]
  *
- * The simulator is short by default (a minute or two); `--sim` takes 30 seeds for each figure up to 1,000 members and 4 at 10,000 (hours);
- * what each seed gave is printed as it ends. `--targets` and `--sizes` choose among the figures, `--seeds` among the seeds of all of them;
- * sizes and seeds that are named run in either form: `--targets T9 --sizes 10000 --seeds 1` is one cell for one seed. A seed is the same
- * run in both forms. Any of these four without `--only` leaves out the processes. Groups of 10,000 take up to 12 GiB.
- * The processes take about two minutes for `formed,traffic`, two for `stopped`, two for 20 `killed`, and `--minutes` for `loss`; they are
- * members and nothing else (links, datagrams, SWIM). Whole peers are those of `leader-idle` and `peers-formed` (`--members` of them).
- * memberlist's figures in the simulator's rows are those of version 0.2.2 with its LAN settings: abrupt ends of real members on one machine
- * at 3 and 100; from a model within 9 % of the real thing at 1,000 and 10,000, and for loss and pauses.
+ * The default simulation takes a minute or two. `--sim` takes hours: 30 seeds per figure up to 1,000 members, and 4 at 10,000,
+ * with each result printed as it finishes. Groups of 10,000 need up to 12 GiB. A seed gives the same run in both forms.
+ *
+ * `--targets`, `--sizes` and `--seeds` select what runs, in either form: `--targets T9 --sizes 10000 --seeds 1` runs one cell
+ * once. These options and `--sim` skip the real processes unless `--only` is given.
+ *
+ * `formed,traffic`, `stopped` and `killed` (20 kills) take about two minutes each, and `loss` takes `--minutes`. Their processes
+ * run only links, datagrams and SWIM. `leader-idle` and `peers-formed` run whole peers (`--members` of them).
+ *
+ * The memberlist figures in simulator rows are for version 0.2.2 with LAN settings. Crashes at 3 and 100 members were measured on
+ * one machine. Larger groups, loss and pauses come from a model that is within 9 % of the measurements.
  */
 import { type Arguments, type Part, parse } from './overlay/arguments.js'
 import { nodeFlags } from './overlay/group.js'
@@ -48,7 +52,8 @@ const add = async (part: Part, act: () => readonly Row[] | Promise<readonly Row[
   if (given.only.has(part)) rows.push(...(await rowsOrFault(part, act)))
 }
 await add('simulator', () => simulatorRows(given, note))
-// The simulator never waits, and so would not hear of a signal: it has left nothing behind. 'exit' ends what runs from here on, which takes a while.
+// Install handlers only now: the synchronous simulator would block them, and needs no cleanup. 'exit' listeners stop the
+// processes started below.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(1))
 rows.push(...(await processRows(given, note)))
 await add('leader-idle', () => leaderIdleRows())

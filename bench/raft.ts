@@ -10,7 +10,7 @@ import { type Cluster, cpuMsOf } from './raft/cluster.js'
 import type { CoreResult } from './raft/core-alone.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
 import { type Loss, loseLeader } from './raft/failover.js'
-import type { Load, Loaded, LoaderNews } from './raft/loader.js'
+import type { Load, Loaded, LoaderMessage } from './raft/loader.js'
 import { silenceLeaders } from './raft/silent-machine.js'
 import { nodeFlags, SkeinCluster } from './raft/skein-cluster.js'
 import { sendSnapshotUnderLoad } from './raft/snapshot-load.js'
@@ -72,8 +72,8 @@ async function measure(cluster: Cluster, load: Pick<Load, 'kind' | 'clients'>, s
   try {
     let before: { readonly cpuMs: number | undefined; readonly fsyncs: number } | undefined
     const loaded = await new Promise<Loaded>((resolve, reject) => {
-      loader.on('message', (news: LoaderNews) => {
-        if (news.type === 'counted') resolve(news.loaded)
+      loader.on('message', (message: LoaderMessage) => {
+        if (message.type === 'counted') resolve(message.loaded)
         else cluster.counters(leader).then(({ fsyncs }) => (before = { cpuMs: cpuMsOf(pids), fsyncs }), reject)
       })
       loader.once('exit', (code) => reject(new Error(`the loader ended with ${code}`)))
@@ -152,7 +152,8 @@ async function compare(kind: Load['kind'], clients: readonly number[]): Promise<
       for (const rival of rivals) {
         const cluster = await start(rival)
         try {
-          if (kind === 'get') await measure(cluster, { kind: 'put', clients: 64 }, Math.min(2, seconds)) // there is something to read
+          // write some keys to read
+          if (kind === 'get') await measure(cluster, { kind: 'put', clients: 64 }, Math.min(2, seconds))
           const result = await measure(cluster, { kind, clients: count }, seconds)
           all[at]?.[rival].push(result)
           note(`run ${run} of ${runs}: ${kind}, ${count} clients, ${rival}`, result)
@@ -241,7 +242,7 @@ function lost(figure: string, { skein, etcd }: Series<number>, part: number, bou
   return atMost(figure, Math.round(percentile(skein, part)), boundMs, 'ms', rival)
 }
 
-// etcd takes seconds each time, and only stands beside: fewer losses are enough for it.
+// Each etcd failover takes seconds and is only for comparison, so etcd gets fewer kills.
 async function killed(): Promise<Row[]> {
   const all = await lose('killed', { skein: kills, etcd: Math.min(kills, 10) })
   return [

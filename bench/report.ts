@@ -4,7 +4,7 @@ import { cpus, release, totalmem, type } from 'node:os'
 /** One line of a benchmark: what was measured, ours, theirs, and whether the bar holds. */
 export interface Row {
   readonly figure: string
-  /** Null where it was not measured, or never came about: `bar` says why. */
+  /** Null if the measurement was skipped or failed. `bar` gives the reason. */
   readonly skein: number | null
   /** The rival's figure in the same unit; null where there is none. */
   readonly rival: number | null
@@ -31,7 +31,7 @@ export function machine(): Report['machine'] {
   }
 }
 
-/** A row whose figure must be at most `atMost`. */
+/** A row whose figure must be at most `bound`. */
 export function atMost(figure: string, skein: number, bound: number, unit: string, rival: number | null = null): Row {
   const ratio = rival === null || skein === 0 ? null : Math.round((rival / skein) * 100) / 100
   return { figure, skein, rival, ratio, bar: `≤ ${bound} ${unit}`, ok: skein <= bound }
@@ -42,12 +42,12 @@ export function skipped(figure: string, bar: string, why: string): Row {
   return { figure, skein: null, rival: null, ratio: null, bar: `${bar} (skipped: ${why})`, ok: null }
 }
 
-/** A row whose figure did not come about though it should have, and why. */
+/** A row for a failed measurement, with the reason. */
 export function missed(figure: string, bar: string, why: string): Row {
   return { ...skipped(figure, bar, why), bar: `${bar} (${why})`, ok: false }
 }
 
-/** The rows that `act` makes; one that is missed in their place when it fails, so that what else was measured is not lost. */
+/** Returns the rows from `act`, or one missed row if it throws, so that other results are not lost. */
 export async function rowsOrFault(what: string, act: () => readonly Row[] | Promise<readonly Row[]>): Promise<readonly Row[]> {
   try {
     return await act()
@@ -79,7 +79,7 @@ export function toTell(figure: string, skein: number, rival: number | null, bett
   return { figure, skein, rival, ratio: part === null ? null : Math.round(part * 100) / 100, bar: '–', ok: true }
 }
 
-/** The smallest value that at least `part` of all are not above. */
+/** The nearest-rank percentile. `part` is between 0 and 1. */
 export function percentile(values: readonly number[], part: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[Math.max(0, Math.ceil(sorted.length * part) - 1)] ?? Number.NaN

@@ -1,4 +1,4 @@
-/** How long a manager answers nobody: its longest turn while an app works with 100,000 replicas, and with a very large spec. */
+/** Measures a manager's longest event-loop turn with 100,000 replicas, and with a very large spec. */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
@@ -6,18 +6,18 @@ import { connect, createPeer } from '../lib/index.js'
 import { atMost, type Row } from './report.js'
 
 const replicas = 100_000
-/** Nearly as many as one request may have. */
+/** Close to the limit for one request. */
 const variables = 19_900
 const turnMaxMs = 100
 
-/** In a process of its own: a manager that runs no tasks, and says at each question how long its longest turn was since the last one. */
+/** Runs in a child process: a drained manager that reports its longest turn since the previous query. */
 async function manage(): Promise<void> {
   const peer = await createPeer({ availability: 'drain' })
   let longestMs = 0
   let [wallMs, cpuMs] = [performance.now(), usedMs()]
   const look = (): void => {
     const [nowMs, usedNowMs] = [performance.now(), usedMs()]
-    // Others may hold the processor, and other threads of this process may use one: a turn takes no more than the lesser.
+    // Wall time includes other processes and CPU time includes other threads, so take the smaller.
     longestMs = Math.max(longestMs, Math.min(nowMs - wallMs, usedNowMs - cpuMs))
     ;[wallMs, cpuMs] = [nowMs, usedNowMs]
     setTimeout(look, 1)

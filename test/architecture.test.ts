@@ -57,7 +57,7 @@ const top: Readonly<Record<string, readonly string[]>> = {
   cli: ['sim', 'testing', ''],
   '': ['cli', 'sim', 'testing'],
 }
-/** Beside the hill: may import anything below the composition root. */
+/** These folders are outside the layers and may import anything below the composition root. */
 const beside = new Set(['sim', 'testing'])
 
 interface Import {
@@ -128,13 +128,13 @@ function allowed({ from, to }: Import): boolean {
   return mayImport[a]?.includes(b) ?? false
 }
 
-t.test('imports only go downhill', async (t) => {
+t.test('imports only point to lower layers', async (t) => {
   t.ok(imports.length > 100, 'imports were found')
   const climbs = imports.filter((each) => !allowed(each)).map(({ from, to, line }) => `lib/${from}:${line} imports lib/${to}`)
   t.strictSame(climbs, [], 'no climb')
 })
 
-t.test('every folder has its place on the hill', async (t) => {
+t.test('every folder is assigned to a layer', async (t) => {
   const known = new Set([...Object.keys(mayImport), ...Object.keys(top), ...beside])
   const folders = new Set(files.map((file) => folderOf(relative(lib, file))))
   t.strictSame(
@@ -146,7 +146,7 @@ t.test('every folder has its place on the hill', async (t) => {
 t.test('the header of every folder says what it may import and what it must never know, as the table does', async (t) => {
   for (const folder of [...Object.keys(mayImport), ...Object.keys(top), ...beside]) {
     const header = readFileSync(join(lib, folder, 'index.ts'), 'utf8').split('*/')[0] ?? ''
-    if (folder === '') continue // the package's own face
+    if (folder === '') continue // the package's entry point
     const [, list] = /May import: ([\s\S]*?)\. Must never know: \S/.exec(header) ?? []
     if (list === undefined) {
       t.fail(`lib/${folder}/index.ts has no header`)
@@ -174,7 +174,7 @@ t.test('no file imports itself through others', async (t) => {
   t.strictSame(cycles(next), [], 'no cycle; a cycle prints its path')
 })
 
-t.test('the check itself sees a climb and a cycle', async (t) => {
+t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
   t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))
   t.notOk(allowed({ ...at, from: 'agent/agent.ts', to: 'store/store.ts' }))

@@ -24,7 +24,7 @@ for (const [entry, target] of Object.entries(exports)) {
   })
 }
 
-t.test('the types of the package lead nowhere outside it', async (t) => {
+t.test('the type declarations reference no file outside the package', async (t) => {
   const types = readdirSync(join(published, 'types'), { recursive: true, encoding: 'utf8' }).filter((file) =>
     file.endsWith('.d.ts'),
   )
@@ -36,7 +36,7 @@ t.test('the types of the package lead nowhere outside it', async (t) => {
   }
 })
 
-t.test('whoever installs the package finds what its README and its docs lead to', async (t) => {
+t.test('the package includes the files that its README and docs link to', async (t) => {
   const pages = ['README.md', ...readdirSync(join(root, 'docs')).map((name) => join('docs', name))]
   for (const page of pages) {
     for (const [, target] of readFileSync(join(root, page), 'utf8').matchAll(/\]\(([^)#:\s]+)(?:#[^)]*)?\)/g)) {

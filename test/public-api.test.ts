@@ -57,7 +57,7 @@ for (const [entry, names] of Object.entries(exported)) {
 
 t.test('importing the package starts nothing: a process that does only that has nothing open and ends', async (t) => {
   const entry = new URL('../lib/index.js', import.meta.url).href
-  // Reading the modules leaves file requests in flight for a moment; what was started would still be there after it.
+  // Module loading leaves file requests in flight briefly. Anything the import started would outlast them.
   const script = `await import(${JSON.stringify(entry)})
     for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve))
     const mine = process.getActiveResourcesInfo().filter((kind) => !['TTYWrap', 'PipeWrap', 'FSReqPromise', 'FSReqCallback', 'CloseReq', 'Immediate'].includes(kind))

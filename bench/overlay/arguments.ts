@@ -21,11 +21,11 @@ export interface Arguments {
   readonly members: number
   readonly kills: number
   readonly minutes: number
-  /** Figures of the simulator by the name of their target; empty for all. */
+  /** Simulator targets to run. Empty means all. */
   readonly targets: ReadonlySet<string>
-  /** Groups the simulator makes; empty for all it has. */
+  /** Simulated group sizes to run. Empty means all. */
   readonly sizes: ReadonlySet<number>
-  /** Which seeds each figure of the simulator takes, also those of `sizes` that the form leaves out; undefined: as many as the form asks for. */
+  /** Seeds for each simulator figure, including `sizes` that the form would skip. Undefined uses the form's default. */
   readonly seeds: readonly number[] | undefined
 }
 

@@ -1,8 +1,8 @@
-/** What the simulator's rows come of: one scenario in a group of one size, run once for each seed. */
+/** A cell is one scenario at one group size, run once per seed. Cells produce the simulator's rows. */
 import type { Row } from '../report.js'
 import type { Arguments } from './arguments.js'
 
-/** The table's groups; T9's middle one has 128, as memberlist's had. */
+/** The group sizes. T9 uses 128 instead of 100, to match the memberlist figure. */
 export const sizes = [3, 100, 1000, 10_000] as const
 export type Size = (typeof sizes)[number]
 export type Form = Arguments['form']
@@ -10,16 +10,16 @@ export type Wanted = Pick<Arguments, 'form' | 'targets' | 'sizes' | 'seeds'>
 export type Note = (what: string, result: object) => void
 
 export interface Cell {
-  /** The first word of its figures' names. */
+  /** Target ids, which start the names of the cell's figures. */
   readonly targets: readonly string[]
   readonly members: number
-  /** How many seeds each form takes; with none it runs only when its size and seeds are named. */
+  /** Seed count for each form. With 0, the cell runs only if its size and seeds are given explicitly. */
   readonly seeds: Readonly<Record<Form, number>>
-  /** Runs these seeds and tells of each as it ends. */
+  /** Runs these seeds and reports each result as it finishes. */
   rows(seeds: readonly number[], note: Note): Row[]
 }
 
-/** What the table asks for: medians over so many. */
+/** The number of seeds behind each median in the full form. */
 export function fullSeeds(members: number): number {
   return members >= 10_000 ? 4 : 30
 }

@@ -1,18 +1,18 @@
-/** How long a killed process is taken for living. */
+/** Measures how long the detection of a killed process takes. */
 import { until } from '../raft/cluster.js'
 import type { Member, MemberGroup } from './group.js'
 import { monotonicMs } from './monotonic.js'
 
-/** When the first and the last of all others knew. */
+/** Time until the first and the last survivor detected the death. */
 export interface Known {
   readonly firstMs: number
   readonly allMs: number
 }
 
-/** Before the next one: all that was still under way is over. */
+/** Pause between kills, to let gossip settle. */
 const restMs = 2000
 
-/** Kills one member; resolves when all others have declared it dead, it is back, and all know that too. */
+/** Kills one member, waits until all others declare it dead, restarts it, and waits until all see it alive. */
 export async function killOne(group: MemberGroup, victim: Member): Promise<Known> {
   const said = group.words.length
   const atMs = monotonicMs()

@@ -9,24 +9,24 @@ import { TestAuthority } from '../../lib/testing/test-authority.js'
 import { loopback, type Network } from '../../test/chaos/network.js'
 import { until } from '../raft/cluster.js'
 import { codeCacheOf } from './code-cache.js'
-import type { MemberCounts, MemberNews, MemberOrder, MemberSetup } from './member.js'
+import type { MemberCounts, MemberMessage, MemberOrder, MemberSetup } from './member.js'
 import { monotonicMs } from './monotonic.js'
 
 const cluster = 'bench0000000'
 /** One file with all it needs, as an app is deployed. */
 const bundle = fileURLToPath(new URL('./member.bundle.cjs', import.meta.url))
-/** With V8's code cache. @see docs/operations.md, Small machines */
+/** Starts a bundle with V8's code cache. @see docs/operations.md, Small machines */
 export const starter = fileURLToPath(new URL('./start.cjs', import.meta.url))
 /**
- * Without the certificates that Node would read in each process before it begins: no link believes them. Memory is asked for in large pieces,
- * which the kernel gives in large pages. @see docs/operations.md, Small machines
+ * Skips the extra CA certificates that Node would load at startup, since links never use them. Makes malloc request large chunks,
+ * which the kernel backs with huge pages. @see docs/operations.md, Small machines
  */
 export const memberEnv = { ...process.env, NODE_EXTRA_CA_CERTS: '', MALLOC_TOP_PAD_: String(2 ** 24) }
 /** A process for each member on a few processors: the helper threads of V8's collector would mostly wait for each other. @see docs/operations.md, Small machines */
 export const nodeFlags: readonly string[] = ['--single-threaded-gc', '--v8-pool-size=1']
-/** More at once and a start finds no processor; fewer, and those that are there gossip about each that comes. */
+/** Concurrent starts. With more, starts compete for CPU. With fewer, running members gossip about each arrival separately. */
 const startsMax = 32
-/** What the first that start have compiled is there for the others to read: with two of them also what a link takes. */
+/** Members started first to fill the code cache. With two, the cache also covers the link code. */
 const compilers = 2
 
 export interface Member {
@@ -36,7 +36,7 @@ export interface Member {
   readonly pid: number
 }
 
-/** A member's word on another. `atMs` is the monotonic clock of this machine. */
+/** One member's accusation of another. `atMs` uses this machine's monotonic clock. */
 export interface Word {
   readonly type: 'failed' | 'suspect'
   readonly observer: string
@@ -56,7 +56,7 @@ interface Running {
 
 export interface GroupOptions {
   readonly members: number
-  /** Where they live, numbered from 0; default: this machine's loopback. */
+  /** The network that hosts the members, numbered from 0. Default: loopback. */
   readonly network?: Network
   /** Processes that start at the same time. Default 32. */
   readonly startsMax?: number
@@ -64,25 +64,25 @@ export interface GroupOptions {
 
 export class MemberGroup {
   readonly size: number
-  /** What was said of others since the start, in the order it was heard. */
+  /** All accusations since the start, in order of arrival. */
   readonly words: Word[] = []
-  /** When the last of all knew all, from the first process's start. */
+  /** Time from the first process's start until every member knew all others. */
   formedMs = Number.NaN
   /** By number: certificate and key of each, made before anything is timed. */
   readonly #keys: readonly string[]
   readonly #network: Network
   readonly #running = new Map<number, Running>()
   #completedMs = 0
-  /** Rejects when a process ends that nobody here killed: what is measured of the others is worth nothing then. */
+  /** Rejects when a process exits unexpectedly, which invalidates the measurement. */
   get broken(): Promise<never> {
     return this.#broken.promise
   }
   readonly #broken = deferred<never>()
-  /** What ended by itself. */
+  /** The error for an unexpected exit. */
   #fault: Error | undefined
   readonly #killed = new Set<ChildProcess>()
   #nextTag = 1
-  /** However the benchmark ends, also when one of them stands still and cannot notice. */
+  /** Kills the children on any exit, including paused children that cannot notice the parent is gone. */
   readonly #onExit = (): void => {
     for (const { child } of this.#running.values()) child.kill('SIGKILL')
   }
@@ -92,7 +92,7 @@ export class MemberGroup {
     this.#network = network
     this.#keys = Array.from({ length: members }, (_, number) => authority.keyString('worker', nodeOf(number)))
     process.once('exit', this.#onExit)
-    this.#broken.promise.catch(() => undefined) // who waits for something else asks later
+    this.#broken.promise.catch(() => undefined) // callers may attach their handlers later
   }
 
   /** Starts all from nothing; resolves when every member knows all of them alive. */
@@ -103,7 +103,7 @@ export class MemberGroup {
     try {
       const beganMs = monotonicMs()
       const queue = Array.from({ length: options.members }, (_, number) => number)
-      // One is there before anybody is told to come in through it.
+      // A seed member must be listening before others can join.
       for (const number of queue.splice(0, isCompiled() ? 1 : compilers)) await group.start(number)
       await until('the first have written the code cache', isCompiled)
       const starters = Array.from({ length: options.startsMax ?? startsMax }, async () => {
@@ -119,7 +119,7 @@ export class MemberGroup {
     }
   }
 
-  /** Makes the next group start as on a machine where no process of this build ever ran. */
+  /** Deletes the code cache, so that the next group starts cold. */
   static async forgetCode(): Promise<void> {
     await rm(ownCodeCache(), { force: true })
   }
@@ -130,11 +130,11 @@ export class MemberGroup {
     })
   }
 
-  /** Resolves when it listens. One that was killed comes back at its old address, one epoch on. */
+  /** Resolves when the member listens. A killed member returns at its old address with the next epoch. */
   async start(number: number): Promise<void> {
     const former = this.#running.get(number)
     const node = nodeOf(number)
-    // All come in through the same one, as with one join string.
+    // All members join through the same seed, as with a shared join string.
     const seed = [...this.#running.values()].find((one) => one.isListening && one.number !== number)
     const epoch = (former?.epoch ?? 0) + 1
     const setup: MemberSetup = {
@@ -151,12 +151,12 @@ export class MemberGroup {
     const running: Running = { number, node, epoch, child, address: setup.listen, isListening: false, isComplete: false }
     this.#running.set(number, running)
     await new Promise<void>((resolve, reject) => {
-      child.on('message', (news: MemberNews) => {
-        if (news.type === 'listening') {
-          running.address = news.address
+      child.on('message', (message: MemberMessage) => {
+        if (message.type === 'listening') {
+          running.address = message.address
           running.isListening = true
           resolve()
-        } else this.#heard(running, news)
+        } else this.#heard(running, message)
       })
       child.once('exit', (code, signal) => {
         const fault = new Error(`member ${number} ended by itself with ${code ?? signal}`)
@@ -169,7 +169,7 @@ export class MemberGroup {
     })
   }
 
-  /** Resolves when every member that runs knows all alive. */
+  /** Resolves when every running member sees all members alive. */
   async untilComplete(withinMs = 180_000): Promise<void> {
     const isComplete = (): boolean => {
       if (this.#fault !== undefined) throw this.#fault
@@ -190,11 +190,11 @@ export class MemberGroup {
     const tag = this.#nextTag++
     return new Promise((resolve, reject) => {
       const gone = (): void => reject(new Error(`member ${number} ended`))
-      const heard = (news: MemberNews): void => {
-        if (news.type !== 'counted' || news.tag !== tag) return
+      const heard = (message: MemberMessage): void => {
+        if (message.type !== 'counted' || message.tag !== tag) return
         child.off('message', heard)
         child.off('exit', gone)
-        resolve(news.counts)
+        resolve(message.counts)
       }
       child.on('message', heard)
       child.once('exit', gone)
@@ -215,29 +215,29 @@ export class MemberGroup {
     process.off('exit', this.#onExit)
   }
 
-  #heard(member: Running, news: MemberNews): void {
-    // The last words of a process that was killed may come after its successor's first.
+  #heard(member: Running, message: MemberMessage): void {
+    // A killed process's last messages may arrive after its successor's first.
     if (this.#running.get(member.number) !== member) return
-    switch (news.type) {
+    switch (message.type) {
       case 'complete':
       case 'incomplete':
-        member.isComplete = news.type === 'complete'
-        this.#completedMs = Math.max(news.atMs, this.#completedMs)
+        member.isComplete = message.type === 'complete'
+        this.#completedMs = Math.max(message.atMs, this.#completedMs)
         return
       case 'failed':
       case 'suspect':
-        this.words.push({ type: news.type, observer: member.node, subject: news.subject, atMs: news.atMs })
+        this.words.push({ type: message.type, observer: member.node, subject: message.subject, atMs: message.atMs })
         return
       case 'listening':
       case 'counted':
-        return // whoever waits for these listens for itself
+        return // callers wait for these with their own listeners
       default:
-        unreachable(news)
+        unreachable(message)
     }
   }
 }
 
-/** The code cache of this build: there once a process of it has written it. */
+/** The path of this build's code cache, which may not exist yet. */
 function ownCodeCache(): string {
   return codeCacheOf(bundle, readFileSync(bundle))
 }

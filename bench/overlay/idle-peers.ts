@@ -1,4 +1,4 @@
-/** Peers of one cluster in one process, as its parent orders them; it ends with its parent. */
+/** A child process that runs peers of one cluster on its parent's orders, and exits with the parent. */
 import { once } from 'node:events'
 import { createPeer, inlineDriver, type Peer } from '../../lib/index.js'
 
@@ -6,7 +6,7 @@ export type IdleOrder =
   /** A manager in `dir`, or workers in memory; founds a cluster without `join`. */
   | { readonly type: 'start'; readonly count: number; readonly dir: string | undefined; readonly join: string | undefined }
   | { readonly type: 'invite'; readonly role: 'manager' | 'worker' }
-  /** Runs a service with so many replicas that do nothing until they are told to stop. */
+  /** Runs a service with `replicas` idle tasks. */
   | { readonly type: 'serve'; readonly replicas: number }
   | { readonly type: 'nodes' }
   | { readonly type: 'leads' }
@@ -16,7 +16,7 @@ export type IdleOrder =
 export interface SentBytes {
   readonly gossip: number
   readonly membership: number
-  /** Of the slowest peer: above 0 it probes less often, and so sends less. */
+  /** The worst health score among the peers. Above 0, a peer probes less often and sends less. */
   readonly healthScore: number
 }
 

@@ -1,4 +1,4 @@
-/** What a leader spends while nothing happens: three managers and many workers, real peers over TLS, the leader's time read from the system. */
+/** Measures an idle leader's CPU time, as the OS reports it, with three managers and many workers over TLS. */
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { atMost, type Row, skipped, toTell } from '../report.js'
@@ -11,13 +11,13 @@ const workersTotal = 100
 /** A machine with two processors has no room for a hundred processes that do a handshake at once. */
 const workersPerProcess = 10
 const measureMs = 30_000
-/** Until what founding and joining set off has run out. */
+/** Time for the activity from founding and joining to die down. */
 const settleMs = 15_000
 const percentMax = 10
 
-/** What one process and its peers took, on average of a second. */
+/** Average cost per second of one process and its peers. */
 interface Spent extends SentBytes {
-  /** Of a core. */
+  /** Percentage of one core. */
   readonly percent: number
 }
 
@@ -76,7 +76,7 @@ async function idleIn(dir: string, figure: string): Promise<Row[]> {
 async function spentIn(forMs: number, processes: readonly PeerProcess[]): Promise<Spent[]> {
   const sent = (): Promise<SentBytes[]> =>
     Promise.all(processes.map(async (each) => (await each.ask({ type: 'sent' })) as SentBytes))
-  // Who is asked works for it: outside of what is measured of its processor.
+  // Answering this query costs CPU, so keep it outside the measured interval.
   const sentBefore = await sent()
   const cpuMsBefore = processes.map((each) => each.cpuMs())
   const beganMs = performance.now()
@@ -94,7 +94,7 @@ async function spentIn(forMs: number, processes: readonly PeerProcess[]): Promis
   })
 }
 
-/** Of one peer on average, its health that of the slowest; where each process has `peers` of them. */
+/** The mean cost per peer, with the worst health score. Each process runs `peers` peers. */
 function meanOf(spent: readonly Spent[], peers = 1): Spent {
   const mean = (of: (one: Spent) => number): number => spent.reduce((sum, one) => sum + of(one), 0) / spent.length / peers
   return {

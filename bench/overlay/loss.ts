@@ -4,7 +4,7 @@ import { filterPackets, whyNoPacketFilter } from '../../test/chaos/packet-filter
 import { MemberGroup } from './group.js'
 import { type Calm, wait, watchPeace } from './peace.js'
 
-/** What was said of members that all live; or why that cannot be measured here. */
+/** Counts false accusations under packet loss, or returns why this machine cannot measure them. */
 export async function loseAtRandom(
   members: number,
   lossRate: number,

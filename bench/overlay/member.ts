@@ -1,4 +1,4 @@
-/** One member of a group as a process of its own: links over TLS, sealed datagrams, SWIM. Tells its parent what it sees, and ends with it. */
+/** One member as a child process: TLS links, sealed datagrams and SWIM. Reports events to its parent and exits with it. */
 import type { NodeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { foundKeyring } from '../../lib/model/keyring.js'
@@ -17,9 +17,9 @@ export interface MemberSetup {
   readonly listen: string
   /** Certificate and key for its links. */
   readonly key: string
-  /** Members to come in through: it holds a link to each, as a worker does to its manager. */
+  /** Members to join through. This member keeps a link to each, as a worker does to its manager. */
   readonly seeds: readonly { readonly node: string; readonly address: string }[]
-  /** How many it takes to be all, itself included. */
+  /** Size of the full group, including this member. */
   readonly members: number
 }
 
@@ -29,10 +29,10 @@ export interface MemberOrder {
   readonly tag: number
 }
 
-/** What left it since the start, for the sake of membership. */
+/** Membership traffic sent since the start. */
 export interface MemberTraffic {
   readonly datagrams: number
-  /** Of the datagrams as the socket takes them: payload and seal, without the headers of UDP and IP. */
+  /** Payload and seal bytes, without UDP and IP headers. */
   readonly datagramBytes: number
   readonly linkMessages: number
   /** Payloads handed to links. */
@@ -40,15 +40,15 @@ export interface MemberTraffic {
 }
 
 export interface MemberCounts extends MemberTraffic {
-  /** 0: it keeps up; above, it waits longer and probes less often. */
+  /** 0 is healthy. Above 0, the member waits longer and probes less often. */
   readonly healthScore: number
   readonly isStreamOnly: boolean
 }
 
 /** @see monotonicMs for `atMs`. */
-export type MemberNews =
+export type MemberMessage =
   | { readonly type: 'listening'; readonly address: string }
-  /** From now on it holds all for here, or not any more. */
+  /** The member now sees the whole group, or no longer does. */
   | { readonly type: 'complete' | 'incomplete'; readonly atMs: number }
   | { readonly type: 'failed' | 'suspect'; readonly subject: string; readonly atMs: number }
   | { readonly type: 'counted'; readonly tag: number; readonly counts: MemberCounts }
@@ -65,7 +65,7 @@ async function bind(setup: MemberSetup): Promise<{ readonly pool: LinkPool; read
       return { pool, socket: await UdpSocket.bind(pool.address) }
     } catch (error) {
       await pool.stop()
-      // The free TCP port that was found is taken for UDP: another is found.
+      // The free TCP port is in use for UDP, so try another.
       if (left === 0) throw error
     }
   }
@@ -103,7 +103,7 @@ async function run(setup: MemberSetup): Promise<void> {
       datagrams,
       datagramBytes,
       linkMessages,
-      // The runner counts payloads of both ways.
+      // The runner's count includes both datagram and link payloads.
       linkBytes: sentBytes - (datagramBytes - datagrams * sealBytes),
       healthScore: runner.core.healthScore,
       isStreamOnly: isStreamOnly === 1,
@@ -116,8 +116,8 @@ async function run(setup: MemberSetup): Promise<void> {
   tell({ type: 'listening', address: pool.address })
 }
 
-function tell(news: MemberNews): void {
-  process.send?.(news)
+function tell(message: MemberMessage): void {
+  process.send?.(message)
 }
 
 // Not awaited: the bundle is a CommonJS file, as those of deployed apps mostly are.

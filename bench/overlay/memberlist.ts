@@ -12,9 +12,9 @@ import { withScratch } from './scratch.js'
 
 const gopath = '/usr/share/gocode'
 const sources = join(gopath, 'src/github.com/hashicorp/memberlist')
-/** The source beside this file's own: Go is not compiled by the build. */
+/** Points into the source tree, because the build does not compile Go. */
 const mainFile = fileURLToPath(new URL('../../../bench/overlay/memberlist/main.go', import.meta.url))
-/** Between two kills: memberlist gossips of the dead for 30 s, but what it says is known by then. */
+/** Pause between kills. memberlist gossips about a death for 30 s, but all members already know of it. */
 const restMs = 2000
 
 /** Why memberlist cannot run here; undefined when it can. */
@@ -43,7 +43,7 @@ class MemberlistGroup {
   readonly #running = new Map<string, Running>()
   readonly #deaths: Death[] = []
   #nextName = 1
-  /** However the benchmark ends. */
+  /** Kills the children on any exit. */
   readonly #onExit = (): void => {
     for (const { child } of this.#running.values()) child.kill('SIGKILL')
   }
@@ -59,7 +59,7 @@ class MemberlistGroup {
     await this.#untilComplete()
   }
 
-  /** Kills one; resolves when all others have noticed and another has come in its place. */
+  /** Kills one member. Resolves when all others have noticed and a replacement has joined. */
   async killOne(time: number): Promise<Known> {
     const all = [...this.#running.values()]
     const victim = all[(time * 37) % all.length] as Running
@@ -83,7 +83,7 @@ class MemberlistGroup {
     process.off('exit', this.#onExit)
   }
 
-  /** Under a new name each time: the old one cannot come back at another port. */
+  /** Uses a new name each time, because memberlist refuses an old name at a different port. */
   async #start(): Promise<void> {
     const name = `m${this.#nextName++}`
     const [seed] = this.#running.values()

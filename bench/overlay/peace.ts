@@ -1,14 +1,14 @@
-/** What members say of the living, and what peace costs. */
+/** Measures false accusations and steady-state traffic. */
 import type { Member, MemberGroup } from './group.js'
 
-/** What happened while all lived. */
+/** Statistics of a period in which no member died. */
 export interface Calm {
   readonly falseDead: number
   readonly suspicions: number
   readonly nodeHours: number
 }
 
-/** Waits, and counts what was said of members that all live. @throws when one of them ended meanwhile */
+/** Counts false accusations while `disturb` runs. @throws if a member exits meanwhile */
 export async function watchPeace(group: MemberGroup, disturb: () => Promise<void>): Promise<Calm> {
   const said = group.words.length
   const beganMs = performance.now()
@@ -21,7 +21,7 @@ export async function watchPeace(group: MemberGroup, disturb: () => Promise<void
   }
 }
 
-/** Stops each of these in turn, and lets it go on. */
+/** Pauses and resumes each of these members in turn. */
 export async function stopInTurn(
   group: MemberGroup,
   members: readonly Member[],
@@ -38,26 +38,26 @@ export async function stopInTurn(
 
 type Counted = Pick<MemberGroup, 'size' | 'members' | 'counts'>
 
-/** What one member sends in a second for the sake of membership, on average of all. */
+/** Average membership traffic per member and second. */
 export interface Steady {
   /** Datagrams, and messages over links. */
   readonly packetsPerSecond: number
   /** Payloads, seals and headers. */
   readonly bytesPerSecond: number
-  /** The highest health score that any member had while they were counted: above 0 it sent less than in health. */
+  /** The worst health score during the measurement. Above 0, a member sent less than it normally would. */
   readonly worstScore: number
 }
 
-/** Of IP and UDP. */
+/** IP and UDP headers. */
 const datagramHeaderBytes = 28
 /** A message over a link, as if it went alone: 35 bytes of frame, channel and TLS record, 52 of IP and TCP. */
 const linkHeaderBytes = 87
-/** Each look wakes all members. */
+/** Poll rarely, because each poll wakes every member. */
 const lookEveryMs = 3000
 
 /**
- * Members that were late while so many processes started wait longer and probe less often; resolves when none does any more.
- * @throws when some still do, with their scores
+ * Waits until all health scores are 0. Members that lagged during the mass start probe less often until then.
+ * @throws on timeout, with the remaining scores
  */
 export async function untilHealthy(group: Counted, withinMs: number): Promise<void> {
   for (const endMs = performance.now() + withinMs; ; await wait(lookEveryMs)) {

@@ -1,4 +1,4 @@
-/** Of the table of targets what nobody may die of, and what peace costs: T8 to T13, over as many seeds as the others. */
+/** Targets T8 to T13: false deaths and steady-state cost, with the same seed counts as the other targets. */
 import { resolveSwimOptions, suspicionBounds } from '../../lib/overlay/swim/index.js'
 import type { Peace, ScenarioOptions } from '../../lib/sim/overlay/index.js'
 import { keepPeace, type OverlaySim, pauseInTurns, stallAtRandom } from '../../lib/sim/overlay/index.js'
@@ -6,13 +6,13 @@ import { atMost, median, type Row } from '../report.js'
 import { type Cell, fullSeeds, type Note, round, sizes } from './cells.js'
 
 const swim = resolveSwimOptions()
-/** The table: at least so many for each cell of T8, over all of its seeds. */
+/** Minimum node-hours for each T8 cell, summed over its seeds. */
 const nodeHoursMin = 10
 /** Small groups that are disturbed are watched for as long as memberlist was, which costs little. */
 const smallMs = 120_000
 const smallMax = 128
 
-/** One kind of peace in a group of one size. */
+/** One scenario without real deaths, at one group size. */
 export interface Kind {
   readonly targets: readonly string[]
   readonly members: number
@@ -22,7 +22,7 @@ export interface Kind {
   readonly disturb?: (sim: OverlaySim, seed: number) => void
   /** Seeds of the short form. */
   readonly short: number
-  /** `of`: what was run, for who reads the figure. */
+  /** `of` describes the runs for the report. */
   rows(runs: readonly Peace[], of: string): Row[]
 }
 
@@ -34,7 +34,7 @@ export function peacefulKinds(): Kind[] {
   return [...lossKinds(), ...pauseKinds(), ...stallKinds(), ...costKinds()]
 }
 
-/** A suspicion that nobody confirms ends inside, also one that begins halfway: who would be taken for dead is. */
+/** Long enough for an unconfirmed suspicion to expire even if it starts halfway, so that false deaths show up. */
 function watchedMs(members: number): number {
   return 2 * suspicionBounds(members, swim).maxMs
 }
@@ -78,7 +78,7 @@ function lossKinds(): Kind[] {
         short: members >= 1000 ? 0 : 5,
         rows: (runs, of) => {
           const dead = deathsOf(runs)
-          // By its first digits: rounded to hundredths, one death in a thousand hours would be none.
+          // Keep significant digits. Rounded to hundredths, one death in a thousand hours would read as zero.
           const perHour = Number((dead / hoursOf(runs)).toPrecision(3))
           const figure = `T8 false deaths per node-hour at ${100 * lossRate} % loss, N=${members}`
           return [atMost(figure, perHour, 0, `(${dead} deaths, ${of})`, rivals.get(`${members} ${lossRate}`) ?? null)]

@@ -10,7 +10,7 @@ import type { IdleOrder } from './idle-peers.js'
 const bundle = fileURLToPath(new URL('./idle-peers.bundle.cjs', import.meta.url))
 
 const running = new Set<ChildProcess>()
-// However the benchmark ends; before what they write into is removed.
+// Kill the children on any exit, before their directories are removed.
 process.prependListener('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
@@ -56,7 +56,7 @@ export class PeerProcess {
     })
   }
 
-  /** Nodes that are ready, as its first peer, a manager, knows them. */
+  /** Counts ready nodes according to the process's first peer, which is a manager. */
   async readyNodes(): Promise<number> {
     const states = (await this.ask({ type: 'nodes' })) as string[]
     return states.filter((state) => state === 'ready').length

@@ -8,14 +8,14 @@ import { memberEnv, nodeFlags } from './group.js'
 import { PeerProcess } from './peer-process.js'
 import { withScratch } from './scratch.js'
 
-/** Between two questions to the manager, which has other things to do. */
+/** Polling interval, long enough not to burden the manager. */
 const askEveryMs = 250
 const withinMs = 600_000
 
 /** Two for each processor: a start waits for the manager's signature and for its links as often as for a processor. */
 const startsMax = 2 * availableParallelism()
 
-/** Rows: until the manager holds all ready, from the start of its own process; and the processor time of all. */
+/** Measures the time from the manager's start until it sees all nodes ready, and the total CPU time. */
 export async function peersFormedRows(peers: number): Promise<Row[]> {
   return await withScratch('bench', (dir) => formIn(dir, peers))
 }

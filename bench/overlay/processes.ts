@@ -10,35 +10,35 @@ import { killMemberlist, whyNoMemberlist } from './memberlist.js'
 import { countTraffic, stopInTurn, untilHealthy, wait, watchPeace } from './peace.js'
 
 const formedMaxMs = 15_000
-/** It is processor time, of which a machine that is shared gives now more and now less. */
+/** Formation is CPU-bound and so varies on a shared machine. Measure it several times. */
 const formations = 3
 const firstMaxMs = 500
 const knownMaxMs = 1500
 const packetsMax = 3
 const bytesMax = 350
 const stopped = { members: 5, forMs: 20_000, betweenMs: 3000 } as const
-/** Namespaces cost a link each, and ten minutes of a few say more than one minute of many. */
+/** Each namespace needs a veth link, and ten minutes with few members reveal more than one minute with many. */
 const lossy = { members: 16, rate: 0.2 } as const
 const trafficMs = 30_000
 /** A member at the worst score probes every nine seconds, and each probe that succeeds lowers it by one. */
 const healthyWithinMs = 300_000
-/** The group has just formed, and has things to say yet. */
+/** Time for gossip to settle after the group forms. */
 const settleMs = 5000
 
-/** Milliseconds at 3 and 100 members of memberlist 0.2.2 with LAN settings, measured apart: what stands beside ours when it cannot run here. */
+/** Separately measured times of memberlist 0.2.2 (LAN settings) at 3 and 100 members. Used when it cannot run here. */
 const memberlistApart: ReadonlyMap<number, Known> = new Map([
   [3, { firstMs: 6000, allMs: 6000 }],
   [100, { firstMs: 9970, allMs: 10_380 }],
 ])
 const small = 3
-/** What the figures of these processes are of. */
+/** Label for the figures of these processes. */
 const alone = 'members (membership alone)'
-/** It takes ten seconds each time, and only stands beside. */
+/** Each memberlist kill takes ten seconds and is only for comparison. */
 const rivalKillsMax = 5
 
 type Note = (what: string, result: object) => void
 
-/** Those that need one large group share it. What fails is a row of its own, and the rest goes on. */
+/** Parts that need a large group share one. A failed part becomes a missed row, and the other parts still run. */
 export async function processRows(
   { only, members, kills, minutes }: Pick<Arguments, 'only' | 'members' | 'kills' | 'minutes'>,
   note: Note,
@@ -70,7 +70,7 @@ export async function processRows(
   return rows
 }
 
-/** A group to measure; with rows of how long it took, after some others that only say so too, where `isTimed`. */
+/** Forms a group to measure. If `isTimed`, first forms several throwaway groups and also returns rows of formation times. */
 async function formGroup(members: number, isTimed: boolean, note: Note): Promise<readonly [MemberGroup, readonly Row[]]> {
   const form = async (): Promise<MemberGroup> => {
     const group = await MemberGroup.form({ members })
@@ -121,7 +121,7 @@ async function stoppedRows(group: MemberGroup, note: Note): Promise<Row[]> {
 
 async function killedRows(group: MemberGroup, kills: number, rival: Known | undefined, note: Note): Promise<Row[]> {
   const all: Known[] = []
-  // Every one has its turn, those that others came in through as well.
+  // Any member can be the victim, including the seed members.
   for (let time = 1; time <= kills; time++) {
     const victim = group.members[(time * 37) % group.size]
     if (victim === undefined) continue
@@ -145,7 +145,7 @@ async function killedRows(group: MemberGroup, kills: number, rival: Known | unde
 async function smallRows(kills: number, rival: Known | undefined, note: Note): Promise<Row[]> {
   const group = await MemberGroup.form({ members: small })
   try {
-    // Whether an address can be dialled is found out when a link stands; whoever dies before that is given two seconds.
+    // Members learn that an address is dialable once a link is up. A member that dies earlier gets a two-second grace period.
     await wait(settleMs)
     return await killedRows(group, kills, rival, note)
   } finally {
@@ -153,7 +153,7 @@ async function smallRows(kills: number, rival: Known | undefined, note: Note): P
   }
 }
 
-/** Puts what was measured here in the place of what was measured apart. */
+/** Measures memberlist here and replaces the stored figures in `rivals`. */
 async function memberlistRows(sizes: readonly number[], kills: number, rivals: Map<number, Known>, note: Note): Promise<Row[]> {
   const why = whyNoMemberlist()
   if (why !== undefined) return [skipped('memberlist in the same run', '–', why)]

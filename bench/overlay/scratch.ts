@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** A directory of its own for what `use` does, gone afterwards, also when the benchmark is interrupted. */
+/** Runs `use` with a temporary directory, which is removed even if the benchmark is interrupted. */
 export async function withScratch<T>(name: string, use: (dir: string) => Promise<T>): Promise<T> {
   const dir = mkdtempSync(join(tmpdir(), `skein-${name}-`))
   const removeAll = (): void => rmSync(dir, { recursive: true, force: true })

@@ -12,7 +12,7 @@ export function cellsToRun(given: Wanted): { readonly cell: Cell; readonly seeds
 }
 
 export function simulatorRows(given: Wanted, note: Note): Row[] {
-  // Hours may pass until all seeds of the full form are through.
+  // Report progress per seed, because the full form can take hours.
   const noteSeed: Note = given.form === 'full' || given.seeds !== undefined ? note : () => undefined
   return cellsToRun(given).flatMap(({ cell, seeds }) => {
     const done = cell.rows(seeds, noteSeed)

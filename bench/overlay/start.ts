@@ -1,7 +1,6 @@
 /**
- * `start.cjs BUNDLE [ARGUMENT...]` runs the bundle with V8's code cache beside it, so that what another process compiled is only read.
- * Whoever finds none writes one with the functions that were called until then: soon, for those that start right after it, and once more
- * with what is called later.
+ * `start.cjs BUNDLE [ARGUMENT...]` runs a bundle with V8's code cache, to reuse what another process compiled. If there is no
+ * cache, this process writes it twice: early for processes starting right after, and later to cover more functions.
  * @see docs/operations.md, Small machines
  *
  * Becomes a CommonJS file of its own, which knows nothing of the rest.
@@ -38,6 +37,6 @@ function readIfThere(path: string): Buffer | undefined {
   try {
     return readFileSync(path)
   } catch {
-    return undefined // the first start, or another V8's: it compiles
+    return undefined // no usable cache, so compile from source
   }
 }

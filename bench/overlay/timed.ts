@@ -1,4 +1,4 @@
-/** Of the table of targets what takes time: T1 to T7 and T14 to T17, each the median of its seeds, and how far the slowest is from it. */
+/** Timed targets T1 to T7 and T14 to T17. Each reports the median over its seeds, and the spread. */
 import { broadcast, detectDeath, healPartition, joinAll, meetAgain, restartAll, restartOne } from '../../lib/sim/overlay/index.js'
 import { atMost, median, missed, percentile, type Row, skipped, toTell } from '../report.js'
 import { type Cell, firstWord, fullSeeds, type Note, round, type Size, sizes } from './cells.js'
@@ -10,15 +10,15 @@ interface Figure {
   readonly name: string
   readonly bars: BySize
   readonly memberlist?: BySize
-  /** What of all seeds is held against the bar; default: the median. */
+  /** Which statistic is compared with the bar. Default: the median. */
   readonly of?: 'worst'
-  /** Why the table's bar for p99 / median says nothing of it, by size; undefined: it does. */
+  /** By size, the reason why the bar for p99 / median does not apply. */
   readonly spreads?: Readonly<Partial<Record<Size, string>>>
 }
 
 interface Scenario {
   readonly figures: readonly Figure[]
-  /** So much happens that the short form has none of 1,000 and more. */
+  /** The scenario is expensive, so the short form skips groups of 1,000 or more. */
   readonly isLong?: true
   /** Milliseconds for each figure; undefined where it did not happen. */
   run(members: number, seed: number): readonly (number | undefined)[]
@@ -31,7 +31,7 @@ const shortSeeds = { 3: 10, 100: 5, 1000: 1, 10000: 0 }
 const spreadMax = 1.5
 const leaderHolds = "the leader's membership holds it failed (its scheduler's verdict follows after a grace)"
 
-/** Until the first, all, and the leader know. */
+/** Times until the first member, all members and the leader detect the death. */
 function deathOf(lost: 'process' | 'machine', members: number, seed: number): readonly (number | undefined)[] {
   const { firstMs, allMs, leaderMs } = detectDeath({ members, seed }, lost)
   return [firstMs, allMs, leaderMs]
@@ -96,7 +96,7 @@ const scenarios: readonly Scenario[] = [
       },
     ],
     isLong: true,
-    // Of 10,000 the minute apart would take hours to compute: each half begins as it would end it, holding the other dead.
+    // Simulating the minute apart for 10,000 members would take hours, so each half starts with the other marked dead.
     run: (members, seed) => [members >= 10_000 ? meetAgain({ members, seed }) : healPartition({ members, seed }, 60_000)],
   },
   {

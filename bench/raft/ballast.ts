@@ -1,12 +1,12 @@
 import type { RunnerStateMachine as StateMachine } from '../../lib/raft/index.js'
 
-/** No key is so long: the command is not the inner machine's. */
+/** Marks a grow command. No key has this length, so the inner machine's commands never match. */
 const growMark = 0xffff
 const blockBytes = 256 * 1024
 const innerTag = 0
 const blockTag = 1
 
-/** A machine whose state can be made large by one command; what it grew by is in its memory and in its snapshots, beside another's state. */
+/** Wraps a state machine and adds filler on command. The filler takes up memory and goes into snapshots. */
 export class Ballast implements StateMachine {
   readonly appliedIndex = 0
   readonly #inner: StateMachine
@@ -16,7 +16,7 @@ export class Ballast implements StateMachine {
     this.#inner = inner
   }
 
-  /** The commands that grow it by so many bytes: several, for none may take long. */
+  /** Commands that add `sizeBytes` of filler, split so that each applies quickly. */
   static grow(sizeBytes: number): readonly Uint8Array[] {
     const command = Buffer.alloc(6)
     command.writeUInt16BE(growMark, 0)

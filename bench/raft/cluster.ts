@@ -1,4 +1,4 @@
-/** What the benchmark asks of a cluster of three processes, whoever's it is. */
+/** A three-process cluster under test, skein or etcd. */
 import { readFileSync } from 'node:fs'
 
 export interface ClientAddress {
@@ -19,9 +19,9 @@ export interface LogCounters {
 
 export interface Cluster {
   readonly rival: 'skein' | 'etcd'
-  /** Those that run. */
+  /** The running members. */
   readonly members: readonly Member[]
-  /** Waits for one. */
+  /** Waits until there is a leader. */
   leader(): Promise<Member>
   counters(member: Member): Promise<LogCounters>
   kill(member: Member): void

@@ -33,7 +33,7 @@ const replicas = ids.map((id): Replica => {
 })
 const inbox: Message[] = []
 
-/** Carries out what the replicas want until nobody wants anything. The "disk" is the storage in memory. */
+/** Processes Readys until all replicas are idle. Storage is in memory. */
 function settle(): void {
   let isBusy = true
   while (isBusy) {

@@ -23,7 +23,7 @@ export class EtcdCluster implements Cluster {
   readonly #path: string
   readonly #dir: string
   #members: Running[] = []
-  /** However the benchmark ends: nobody else would stop them. */
+  /** Kills the etcd processes on any exit, since they would outlive this process. */
   readonly #onExit = (): void => {
     for (const { child } of this.#members) child.kill('SIGKILL')
     rmSync(this.#dir, { recursive: true, force: true })
@@ -120,7 +120,7 @@ async function statusOf({ address }: Member): Promise<EtcdStatus | undefined> {
     const status = (await answer.json()) as { header: { member_id: string }; leader?: string; raftAppliedIndex?: string }
     return { id: status.header.member_id, leader: status.leader ?? '', appliedIndex: Number(status.raftAppliedIndex ?? 0) }
   } catch {
-    return undefined // it starts, or it has no leader yet: asked again
+    return undefined // still starting or without a leader; the caller retries
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * etcd's v3 gRPC API over a connection of our own, so that the loader costs etcd as little as it costs skein: only what unary calls
- * need of HTTP/2 (RFC 9113) and of HPACK (RFC 7541), requests built by hand, all of one turn in one chunk.
+ * A minimal client for etcd's v3 gRPC API, so that the loader's overhead is as low for etcd as for skein. Implements only what
+ * unary calls need of HTTP/2 (RFC 9113) and HPACK (RFC 7541). Requests of one event-loop turn go out in one write.
  */
 import { connect, type Socket } from 'node:net'
 import { Cutter, type Done, Gather, type Target } from './target.js'
@@ -26,7 +26,7 @@ export class EtcdTarget implements Target {
   readonly #range: Buffer
   readonly #cutter = new Cutter(frameSize, (bytes, start, end) => this.#take(bytes, start, end))
   #nextStream = 1
-  /** What the server still takes on this connection, in bytes. */
+  /** The connection's remaining flow-control window, in bytes. */
   #window = 65_535
   #held: Buffer[] = []
 
@@ -76,7 +76,7 @@ export class EtcdTarget implements Target {
       frame(frames.headers, flagEndHeaders, stream, headers),
       frame(frames.data, flagEnd, stream, Buffer.concat([grpcHead, message])),
     ])
-    // Counts the headers too, which are free: it only errs towards sending later.
+    // This also counts headers, which flow control exempts. At worst a request is sent later than necessary.
     if (this.#held.length > 0 || this.#window < request.length) this.#held.push(request)
     else this.#send(request)
   }

@@ -7,7 +7,7 @@ import { type Target, valueBytes } from './target.js'
 /** Every live peer is asked this often, without waiting for earlier answers: the first acknowledgement ends the clock. */
 const askEveryMs = 5
 const giveUpMs = 30_000
-/** Between two losses: a cluster that was well for a while, for links and timers of either rival. */
+/** Pause between failovers, so that links and timers settle in either system. */
 const calmMs = 3500
 
 /**
@@ -17,10 +17,10 @@ const calmMs = 3500
 export type Loss =
   | 'killed'
   | 'silent'
-  /** Ways of the caller's own. */
+  /** Custom functions to take the leader away and bring it back. */
   | { lose(leader: Member): Promise<void>; regain(leader: Member): Promise<void> }
 
-/** Milliseconds from the loss of the leader to the next acknowledged write. The lost one is back in step afterwards. */
+/** Milliseconds from losing the leader to the next acknowledged write. The old leader has caught up again on return. */
 export async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
   await new Promise((resolve) => setTimeout(resolve, calmMs))
   const leader = await cluster.leader()
@@ -64,7 +64,7 @@ async function timeToWrite(targets: readonly Target[], lose: () => Promise<void>
   })
 }
 
-/** The stopped one finds out that it was replaced before the next leader is lost. */
+/** Resumes the paused leader and gives it time to learn of its successor. */
 async function resume(cluster: Cluster, leader: Member): Promise<void> {
   process.kill(leader.pid, 'SIGCONT')
   await new Promise((resolve) => setTimeout(resolve, 1500))

@@ -9,7 +9,7 @@ export class KvMachine implements StateMachine {
     const keyEnd = 2 + (((data[0] as number) << 8) | (data[1] as number))
     const key = Buffer.from(data.buffer, data.byteOffset, keyEnd).toString('latin1', 2)
     const value = new Uint8Array(data.buffer, data.byteOffset + keyEnd, data.length - keyEnd)
-    // A copy: the entry's bytes belong to the log. Where it fits, into the old value's place.
+    // Copy, because the entry's bytes belong to the log. Reuse the old buffer if it has the same size.
     const old = this.values.get(key)
     if (old !== undefined && old.length === value.length) old.set(value)
     else this.values.set(key, new Uint8Array(value))

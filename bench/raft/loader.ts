@@ -27,7 +27,7 @@ export interface Loaded {
 const connectionsMax = 4
 
 /** Sent to the parent when counting begins and when it ends, so that it can read CPU and disk counters of exactly that time. */
-export type LoaderNews = { readonly type: 'counting' } | { readonly type: 'counted'; readonly loaded: Loaded }
+export type LoaderMessage = { readonly type: 'counting' } | { readonly type: 'counted'; readonly loaded: Loaded }
 
 async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): Promise<void> {
   const count = Math.min(connectionsMax, clients)
@@ -70,8 +70,8 @@ async function run({ rival, address, kind, clients, warmUpMs, countMs }: Load): 
   tell({ type: 'counted', loaded })
 }
 
-function tell(news: LoaderNews): void {
-  process.send?.(news)
+function tell(message: LoaderMessage): void {
+  process.send?.(message)
 }
 
 process.on('message', (load: Load) => {

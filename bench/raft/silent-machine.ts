@@ -5,7 +5,7 @@ import { loseLeader } from './failover.js'
 import { SkeinCluster } from './skein-cluster.js'
 
 const peers = 3
-/** The one that was cut off hears of its successor before the next loss. */
+/** Time for the old leader to learn of its successor before the next cut. */
 const backMs = 2000
 
 /** Milliseconds until the next acknowledged write, for each loss; or why that cannot be measured here. */

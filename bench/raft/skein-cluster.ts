@@ -7,11 +7,11 @@ import { fileURLToPath } from 'node:url'
 import { TestAuthority } from '../../lib/testing/test-authority.js'
 import { loopback, type Network } from '../../test/chaos/network.js'
 import { type Cluster, type LogCounters, type Member, until } from './cluster.js'
-import type { PeerNews, PeerOrder, PeerSetup, PeerStatus } from './skein-peer.js'
+import type { PeerMessage, PeerOrder, PeerSetup, PeerStatus } from './skein-peer.js'
 
 /**
- * What a peer that is measured for its tail wants from V8 where there are as many peers as processors (docs/operations.md): little
- * to copy in each collection of new objects, and one helper thread, because more of them only take turns with the other peers.
+ * V8 flags for low tail latency with one peer per core (docs/operations.md). A small young generation keeps scavenges short. More
+ * than one helper thread would only compete with the other peers.
  */
 export const nodeFlags: readonly string[] = ['--max-semi-space-size=4', '--v8-pool-size=1']
 const peers = [1, 2, 3].map((id) => ({ id, node: `benchpeer00${id}` }))
@@ -29,7 +29,7 @@ export class SkeinCluster implements Cluster {
   readonly #network: Network
   #members: Running[] = []
   #nextTag = 1
-  /** However the benchmark ends; the peers notice it by themselves. */
+  /** Removes the directory on any exit. The peers exit by themselves when this process does. */
   readonly #onExit = (): void => rmSync(this.#dir, { recursive: true, force: true })
 
   private constructor(dir: string, network: Network, authority: TestAuthority) {
@@ -65,8 +65,8 @@ export class SkeinCluster implements Cluster {
 
   async status(member: Member): Promise<PeerStatus> {
     const tag = this.#nextTag++
-    const news = await this.#ask(member, { type: 'status', tag })
-    return (news as Extract<PeerNews, { type: 'status' }>).status
+    const message = await this.#ask(member, { type: 'status', tag })
+    return (message as Extract<PeerMessage, { type: 'status' }>).status
   }
 
   async counters(member: Member): Promise<LogCounters> {
@@ -76,16 +76,16 @@ export class SkeinCluster implements Cluster {
   /** Writes per second proposed inside the member's own process. */
   async propose(member: Member, inFlight: number, forMs: number): Promise<number> {
     const tag = this.#nextTag++
-    const news = await this.#ask(member, { type: 'propose', tag, inFlight, forMs })
-    return (news as Extract<PeerNews, { type: 'proposed' }>).perSecond
+    const message = await this.#ask(member, { type: 'propose', tag, inFlight, forMs })
+    return (message as Extract<PeerMessage, { type: 'proposed' }>).perSecond
   }
 
-  /** Makes the state of all larger by so many bytes. */
+  /** Grows the replicated state by `sizeBytes`. */
   async grow(leader: Member, sizeBytes: number): Promise<void> {
     await this.#ask(leader, { type: 'grow', tag: this.#nextTag++, sizeBytes })
   }
 
-  /** Resolves once the member has a new snapshot, and its log begins behind it. */
+  /** Resolves once the member has taken a snapshot and compacted its log. */
   async snapshot(member: Member): Promise<void> {
     await this.#ask(member, { type: 'snapshot', tag: this.#nextTag++ })
   }
@@ -113,7 +113,7 @@ export class SkeinCluster implements Cluster {
 
   async stop(): Promise<void> {
     await Promise.all(
-      // One that ended by itself has nothing left to wait for; whoever asked it something has heard so.
+      // Skip members that have already exited. Their pending requests have failed.
       this.#members
         .filter(({ child }) => child.connected)
         .map(({ child }) => {
@@ -134,13 +134,13 @@ export class SkeinCluster implements Cluster {
     const peerFile = fileURLToPath(new URL('./skein-peer.js', import.meta.url))
     const [file, args] = this.#network.command(id - 1, process.execPath, [...nodeFlags, peerFile, JSON.stringify(setup)])
     const child = spawn(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-    const news = await new Promise<PeerNews>((resolve, reject) => {
-      child.once('message', (first) => resolve(first as PeerNews))
+    const message = await new Promise<PeerMessage>((resolve, reject) => {
+      child.once('message', (first) => resolve(first as PeerMessage))
       child.once('exit', (code) => reject(new Error(`peer ${id} ended with ${code} before it listened`)))
     })
-    if (news.type !== 'listening') throw new Error(`peer ${id} said ${news.type} first`)
-    const address = { host, port: news.clientPort }
-    return { id, name: `skein ${id}`, pid: child.pid as number, child, address, links: news.links }
+    if (message.type !== 'listening') throw new Error(`peer ${id} said ${message.type} first`)
+    const address = { host, port: message.clientPort }
+    return { id, name: `skein ${id}`, pid: child.pid as number, child, address, links: message.links }
   }
 
   #link({ id, child }: Running): void {
@@ -149,15 +149,15 @@ export class SkeinCluster implements Cluster {
     child.send({ type: 'link', addresses } satisfies PeerOrder)
   }
 
-  #ask(member: Member, order: PeerOrder & { readonly tag: number }): Promise<PeerNews> {
+  #ask(member: Member, order: PeerOrder & { readonly tag: number }): Promise<PeerMessage> {
     const { child } = this.#running(member)
     return new Promise((resolve, reject) => {
       const gone = (): void => reject(new Error(`${member.name} ended`))
-      const heard = (news: unknown): void => {
-        if ((news as { readonly tag?: number }).tag !== order.tag) return
+      const heard = (message: unknown): void => {
+        if ((message as { readonly tag?: number }).tag !== order.tag) return
         child.off('message', heard)
         child.off('exit', gone)
-        resolve(news as PeerNews)
+        resolve(message as PeerMessage)
       }
       child.on('message', heard)
       child.once('exit', gone)

@@ -1,4 +1,4 @@
-/** One raft peer with a key-value machine: a process of its own, told by its parent whom to link to. */
+/** One Raft peer with a key-value state machine, as a child process. The parent supplies the other peers' addresses. */
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
 import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
@@ -25,7 +25,7 @@ export interface PeerSetup {
 export type PeerOrder =
   | { readonly type: 'link'; readonly addresses: Readonly<Record<string, string>> }
   | { readonly type: 'status'; readonly tag: number }
-  /** Makes the state larger by so many bytes. */
+  /** Grows the state by `sizeBytes`. */
   | { readonly type: 'grow'; readonly tag: number; readonly sizeBytes: number }
   | { readonly type: 'snapshot'; readonly tag: number }
   | { readonly type: 'propose'; readonly tag: number; readonly inFlight: number; readonly forMs: number }
@@ -38,12 +38,12 @@ export interface PeerStatus {
   readonly entriesWritten: number
   readonly snapshotsTaken: number
   readonly snapshotsInstalled: number
-  /** On their way to others. */
+  /** Snapshots being sent to other peers. */
   readonly snapshotsUnderWay: number
   readonly ticksMissed: number
 }
 
-export type PeerNews =
+export type PeerMessage =
   | { readonly type: 'listening'; readonly links: string; readonly clientPort: number }
   | { readonly type: 'status'; readonly tag: number; readonly status: PeerStatus }
   | { readonly type: 'done'; readonly tag: number }
@@ -84,7 +84,7 @@ runner = await RaftRunner.open({
   transport,
   clock: systemClock,
   random: systemRandom,
-  // As etcd's defaults for the same two things.
+  // Both values match etcd's defaults.
   snapshotEveryEntries: 100_000,
   trailingEntries: 5_000,
 })
@@ -177,7 +177,7 @@ function serve(socket: Socket): void {
     }
   })
   socket.on('data', (chunk: Buffer) => cutter.add(chunk))
-  socket.on('error', () => undefined) // a client that went away; `close` follows and there is nobody to tell
+  socket.on('error', () => undefined) // the client disconnected, and `close` follows
 }
 
 const noValue = new Uint8Array(0)
@@ -212,6 +212,6 @@ class Answers {
   }
 }
 
-function tell(news: PeerNews): void {
-  process.send?.(news)
+function tell(message: PeerMessage): void {
+  process.send?.(message)
 }

@@ -2,13 +2,13 @@
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { type Member, until } from './cluster.js'
-import type { Load, LoaderNews } from './loader.js'
+import type { Load, LoaderMessage } from './loader.js'
 import { SkeinCluster } from './skein-cluster.js'
 
 export interface SnapshotLoad {
   readonly beforePerSecond: number
   readonly duringPerSecond: number
-  /** From the first byte to the state being in force at the follower. */
+  /** Time from the first byte until the follower has restored the snapshot. */
   readonly tookMs: number
   readonly sizeBytes: number
   readonly leaderChanges: number
@@ -17,10 +17,10 @@ export interface SnapshotLoad {
 }
 
 const clients = 64
-/** The clients' warm-up, before and during: what is compared is compiled by then. */
+/** Client warm-up before each measurement, so that V8 has compiled the hot code. */
 const settleMs = 5000
 
-/** A cluster of three of its own: one follower is down until the leader has nothing but a snapshot for it. */
+/** Starts three peers and keeps one follower down until it can only catch up by snapshot. */
 export async function sendSnapshotUnderLoad(sizeBytes: number, seconds: number): Promise<SnapshotLoad> {
   const cluster = await SkeinCluster.start()
   try {
@@ -29,7 +29,7 @@ export async function sendSnapshotUnderLoad(sizeBytes: number, seconds: number):
     const before = await underLoad(leader, () => perSecond(cluster, leader, () => pause(seconds * 1000)))
     const follower = cluster.members.find((member) => member !== leader) as Member
     cluster.kill(follower)
-    // More than is kept behind a snapshot, so that nothing else can bring it back.
+    // Write more than the trailing entries, so that the follower needs a snapshot.
     await cluster.propose(leader, 256, 1500)
     await Promise.all(cluster.members.map((member) => cluster.snapshot(member)))
     const first = await cluster.status(leader)
@@ -74,7 +74,7 @@ async function underLoad(leader: Member, measure: () => Promise<number>): Promis
   const loader = fork(fileURLToPath(new URL('./loader.js', import.meta.url)))
   try {
     await new Promise<void>((resolve, reject) => {
-      loader.on('message', (news: LoaderNews) => news.type === 'counting' && resolve())
+      loader.on('message', (message: LoaderMessage) => message.type === 'counting' && resolve())
       loader.once('exit', (code) => reject(new Error(`the loader ended with ${code}`)))
       const { address } = leader
       loader.send({ rival: 'skein', address, kind: 'put', clients, warmUpMs: settleMs, countMs: 600_000 } satisfies Load)

@@ -22,7 +22,7 @@ export class Gather {
   }
 
   push(part: Buffer): void {
-    // After the promises of this turn: whatever they answer shares the chunk.
+    // Flush after this turn's promises, so that their writes share the chunk.
     if (this.#parts.push(part) === 1) process.nextTick(() => this.#flush())
   }
 

@@ -6,7 +6,7 @@ import { RaftRunner } from 'skein/raft'
 const [dir, id, ...members] = process.argv.slice(2)
 const urls = new Map(members.map((member) => [Number(member.split('=')[0]), member.split('=')[1]]))
 
-// What the log is for: every member applies the same writes in the same order. A write may name the version it replaces, 0 for none.
+// Every member applies the same writes in the same order. A write may name the version it replaces (0 for a new key).
 const keys = new Map()
 const stateMachine = {
   appliedIndex: 0,
@@ -18,15 +18,15 @@ const stateMachine = {
   },
   applied: () => {},
   snapshot: () => [Buffer.from(JSON.stringify([...keys]))],
-  // No key is ever removed: what a snapshot says replaces all that is here.
+  // Keys are never deleted, so a snapshot overwrites every existing key.
   restore: async (chunks) => (await json(chunks)).forEach(([key, held]) => void keys.set(key, held)),
 }
 
-// How members reach each other. Raft expects frames to get lost, and bounds what is on its way: one that fails is only reported.
+// The transport between members. Raft tolerates lost frames and limits frames in flight, so a failed send is only reported.
 const post = (to, path, o) => fetch(`${urls.get(to)}/raft/${id}${path}`, { method: 'POST', ...o })
 const transport = {
   send: (to, body) => Boolean(post(to, '', { body, signal: AbortSignal.timeout(1000) }).catch(() => raft.reportUnreachable(to))),
-  // A piece of a snapshot. Requests of `fetch` that wait have a connection each, so frames do not wait behind it.
+  // Each pending `fetch` has its own connection, so a snapshot piece does not delay frames.
   sendSnapshotPiece: async (to, body, signal) =>
     new Uint8Array(await (await post(to, '/snapshot', { body, signal })).arrayBuffer()),
 }
@@ -66,4 +66,4 @@ createServer(async (request, response) => {
     answer(leader ? 307 : code === 'ERR_SKEIN_OUTCOME_UNKNOWN' ? 504 : 503, leader && { location: leader + request.url }, message)
   }
 }).listen(new URL(urls.get(Number(id))).port, '127.0.0.1', () => raft.start())
-// There is nothing to do at the end: what was acknowledged is on the disks of a majority, however a member's process ends.
+// No shutdown code is needed: every acknowledged write is already on the disks of a majority.

@@ -1,4 +1,4 @@
-// A web server as a service would be written: says where it listens, answers who it is, finishes its requests before it ends.
+// A typical service: logs its address, responds with its identity, and finishes open requests before exiting.
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
 

@@ -77,7 +77,7 @@ export class FoundedTables {
     if (!outcome.ok) throw refusalOf(outcome)
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables
-    const words = `${file}: the backup does not hold together: ${broken.join('; ')}; restore an older one`
+    const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
     throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
   }
 }

@@ -20,7 +20,7 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => U
         yield { ...row, record: settingsOf(row.record) }
         break
       case 'node': {
-        const record = wordOfOperators(row.record)
+        const record = operatorFieldsOf(row.record)
         if (record !== undefined) yield { ...row, record }
         break
       }
@@ -61,7 +61,7 @@ function settingsOf({ id, createdAtMs, settings, version, level }: Cluster): Clu
 }
 
 /** The node's operator-set fields. Undefined if the node is active and has no labels. */
-function wordOfOperators(node: Node): Node | undefined {
+function operatorFieldsOf(node: Node): Node | undefined {
   const { id, name, role, createdAtMs, stateAtMs, version, isOwnAvailability } = node
   // A node that drained itself for a stop reactivates itself on restart. In the new cluster it could not.
   const availability = isOwnAvailability === true ? 'active' : node.availability

@@ -144,7 +144,7 @@ function forbidden(role: LinkRole, verb: string): SkeinError<'ERR_SKEIN_FORBIDDE
 const articles: Partial<Readonly<Record<LinkRole, string>>> = { operator: 'an', app: 'an' }
 
 const remedies: Readonly<Record<LinkRole, string>> = {
-  manager: 'this verb is for nobody over a link',
+  manager: 'this verb cannot be called over a link',
   operator: 'this verb is for peers',
   worker:
     'its key reads, uses keys and acts on its own node: call this on a manager’s peer, or connect() with the manager’s join string',

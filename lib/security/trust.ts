@@ -172,7 +172,7 @@ function both(one: Validity, other: Validity): Validity {
 export function outdatedClient(): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
   const here = 'a command on the machine of a peer finds another one in its directory within seconds'
   const elsewhere = 'anybody else takes the join string again: skein invite'
-  return bad('retired-root', `the cluster has a new root, and this is of one before; ${here}; ${elsewhere}`)
+  return bad('retired-root', `the cluster has a new root, and this certificate is from an earlier root; ${here}; ${elsewhere}`)
 }
 
 function iso(atMs: number): string {

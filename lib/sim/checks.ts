@@ -9,7 +9,7 @@ import type { SimDisk } from './sim-disk.js'
 export const claims = {
   'election-safety': 'at most one node leads a term, and a quorum of every half voted for it (paper §5.2)',
   'vote-once': 'a node votes for at most one candidate in a term, across restarts',
-  'leader-durable': 'whoever leads a term has it on disk, and so cannot lead it again with another log',
+  'leader-durable': 'a leader has its term on disk, and so cannot lead that term again with another log',
   'leader-append-only': 'a leader never overwrites or removes entries of its own log',
   'log-matching': 'entries with the same index and term are the same, and so is everything before them (paper §5.3)',
   'leader-completeness': 'a new leader holds everything committed in earlier terms (paper §5.4.3)',
@@ -19,10 +19,10 @@ export const claims = {
   monotonic: 'term, commit and match never fall, and match stays below next',
   configuration: 'configurations are legal, the same everywhere, change one step at a time, and their quorums meet',
   reads: 'a read sees everything committed before it was asked (thesis §6.4)',
-  lease: 'who reads by its lease leads the newest term there is: while it holds, nobody else is elected (thesis §6.4.1)',
+  lease: 'a leader that reads under its lease has the newest term, and no other leader is elected meanwhile (thesis §6.4.1)',
   'apply-stable': 'only durable entries are applied',
-  'leader-kept': 'a leader that reaches a quorum goes on leading, whatever one link, or one node that slept, says of it',
-  'quick-failover': 'a leader whose process died is replaced at once by those who are told',
+  'leader-kept': 'a leader that reaches a quorum stays leader despite one broken link or one paused node',
+  'quick-failover': 'a leader whose process died is replaced as soon as the other nodes are notified',
   liveness: 'once the faults end, the group leads, commits, converges and goes quiet',
   'core-threw': 'the core throws nothing but its documented refusals',
 } as const

@@ -70,7 +70,7 @@ function wordOf({ labels, availability, isOwnAvailability }: Node): Pick<Node, '
   return { labels, availability: isOwnAvailability === true ? 'active' : availability }
 }
 
-t.test('whatever the tables hold, a new cluster has it again, under versions above all that the old one gave', async (t) => {
+t.test('a restore preserves the contents, with versions above all those of the old cluster', async (t) => {
   const found = command('found', [
     {
       op: 'cluster.found',
@@ -104,7 +104,7 @@ t.test('whatever the tables hold, a new cluster has it again, under versions abo
         deepStrictEqual(waiting && wordOf(waiting), hasWord ? word : undefined)
       }
       deepStrictEqual([...now.tasks()], [])
-      // A manager starts from them as from any snapshot.
+      // The restored tables must work as an ordinary snapshot.
       const chunks = [...snapshotChunks(now)]
       const again = await tablesFromChunks(
         (async function* () {
@@ -118,7 +118,7 @@ t.test('whatever the tables hold, a new cluster has it again, under versions abo
   t.pass('on every sequence')
 })
 
-t.test('a node of the old name takes the place of the record that waits for it', async (t) => {
+t.test('a node with the old name replaces its placeholder record', async (t) => {
   const old = new Tables()
   const node = { role: 'worker', raftId: undefined, address: '', availability: 'drain', labels: { zone: 'eu' } } as const
   applyCommand(old, command('a', [{ op: 'node.create', id: 'node00000001', name: 'w1', ...node }]), 1)
@@ -132,7 +132,7 @@ t.test('a node of the old name takes the place of the record that waits for it',
   t.equal(now.nodeCount(), 2)
 })
 
-t.test('a backup is of the moment it was asked for, and comes in pieces of bounded size', async (t) => {
+t.test('a backup captures the moment of the request, in pieces of bounded size', async (t) => {
   const tables = new Tables()
   const value = new Uint8Array(50_000).fill(7)
   for (let at = 1; at <= 40; at++) applyCommand(tables, command(`${at}`, [{ op: 'kv.put', key: `k${at}`, value }]), at)
@@ -167,49 +167,46 @@ function refusalOf(act: () => unknown): SkeinError {
   throw new Error('it was restored')
 }
 
-t.test(
-  'a backup that is cut, changed, of a newer release or opened with another passphrase is refused, each by its name',
-  async (t) => {
-    const tables = new Tables()
-    for (const at of [1, 2, 3])
-      applyCommand(tables, command(`${at}`, [{ op: 'kv.put', key: `k${at}`, value: new Uint8Array(150_000) }]), at)
-    const whole = bytesOf(tables)
-    t.equal([...restored(whole).keys('')].length, 3)
+t.test('a truncated, altered or too new backup and a wrong passphrase each get their own error', async (t) => {
+  const tables = new Tables()
+  for (const at of [1, 2, 3])
+    applyCommand(tables, command(`${at}`, [{ op: 'kv.put', key: `k${at}`, value: new Uint8Array(150_000) }]), at)
+  const whole = bytesOf(tables)
+  t.equal([...restored(whole).keys('')].length, 3)
 
-    fc.assert(
-      fc.property(fc.oneof(fc.nat(headBytes), fc.nat(whole.length - 1)), (length) => {
-        const { code, message } = refusalOf(() => restored(whole.subarray(0, length)))
-        deepStrictEqual([code, /cut/.test(message)], ['ERR_SKEIN_CORRUPT', true])
-      }),
-    )
-    fc.assert(
-      fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
-        const changed = Buffer.from(whole)
-        changed[at] = (changed[at] ?? 0) ^ by
-        const { code } = refusalOf(() => restored(changed))
-        if (at >= headBytes) deepStrictEqual(code, 'ERR_SKEIN_CORRUPT')
-      }),
-      { numRuns: 300 },
-    )
-    const more = refusalOf(() => restored(Buffer.concat([whole, Buffer.of(0)])))
-    t.match(more, { code: 'ERR_SKEIN_CORRUPT', message: /was changed/ })
-    const other = refusalOf(() => restored(whole, { with: makeSealKey() }))
-    t.match(other, { code: 'ERR_SKEIN_LOCKED', message: /this passphrase does not open the backup; give the one/ })
-    const newer = refusalOf(() => restored(bytesOf(tables, releaseLevel + 1)))
-    t.match(newer, { code: 'ERR_SKEIN_PRECONDITION', message: /does not understand it; restore it with skein \d/ })
-    const format = Buffer.from(whole)
-    format.write('2', 'skein backup '.length)
+  fc.assert(
+    fc.property(fc.oneof(fc.nat(headBytes), fc.nat(whole.length - 1)), (length) => {
+      const { code, message } = refusalOf(() => restored(whole.subarray(0, length)))
+      deepStrictEqual([code, /cut/.test(message)], ['ERR_SKEIN_CORRUPT', true])
+    }),
+  )
+  fc.assert(
+    fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, by) => {
+      const changed = Buffer.from(whole)
+      changed[at] = (changed[at] ?? 0) ^ by
+      const { code } = refusalOf(() => restored(changed))
+      if (at >= headBytes) deepStrictEqual(code, 'ERR_SKEIN_CORRUPT')
+    }),
+    { numRuns: 300 },
+  )
+  const more = refusalOf(() => restored(Buffer.concat([whole, Buffer.of(0)])))
+  t.match(more, { code: 'ERR_SKEIN_CORRUPT', message: /was changed/ })
+  const other = refusalOf(() => restored(whole, { with: makeSealKey() }))
+  t.match(other, { code: 'ERR_SKEIN_LOCKED', message: /this passphrase does not open the backup; give the one/ })
+  const newer = refusalOf(() => restored(bytesOf(tables, releaseLevel + 1)))
+  t.match(newer, { code: 'ERR_SKEIN_PRECONDITION', message: /does not understand it; restore it with skein \d/ })
+  const format = Buffer.from(whole)
+  format.write('2', 'skein backup '.length)
+  t.match(
+    refusalOf(() => restored(format)),
+    { code: 'ERR_SKEIN_PRECONDITION', message: /a newer release/ },
+  )
+  for (const text of ['PK', 'a letter to a friend '.repeat(100)])
     t.match(
-      refusalOf(() => restored(format)),
-      { code: 'ERR_SKEIN_PRECONDITION', message: /a newer release/ },
+      refusalOf(() => restored(Buffer.from(text))),
+      { code: 'ERR_SKEIN_INVALID_OPTION', message: /not a backup/ },
     )
-    for (const text of ['PK', 'a letter to a friend '.repeat(100)])
-      t.match(
-        refusalOf(() => restored(Buffer.from(text))),
-        { code: 'ERR_SKEIN_INVALID_OPTION', message: /not a backup/ },
-      )
-  },
-)
+})
 
 t.test('pieces cannot be exchanged, left out, or taken from another backup with the same passphrase', async (t) => {
   const tables = new Tables()

@@ -1,4 +1,4 @@
-/** What the table of membership's benchmark is made of: which seeds run for how long, what is summed, and what is held against which bar. */
+/** Tests the membership benchmark's table: seeds, durations, aggregation and bars. */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -18,7 +18,7 @@ const calm: Peace = { falseDead: 0, suspicions: 0, nodeHours: 1, packetsPerSecon
 
 const kindsOf = (target: string): Kind[] => peacefulKinds().filter(({ targets }) => targets.includes(target))
 
-t.test('nobody is watched for less than twice the longest suspicion, and T8 for ten node-hours', async (t) => {
+t.test('every run lasts at least twice the longest suspicion, and T8 covers ten node-hours', async (t) => {
   for (const { targets, members, lastingMs } of peacefulKinds()) {
     const { maxMs } = suspicionBounds(members, resolveSwimOptions())
     t.ok(lastingMs >= 2 * maxMs, `${targets.join()} of ${members}: ${lastingMs} ms of ${maxMs}`)
@@ -39,7 +39,7 @@ t.test('the full form takes 30 seeds of every cell, 4 at 10,000, and T9 has all 
   t.strictSame([...new Set(paused)], [3, 128, 1000, 10_000])
 })
 
-t.test('seeds that are named reach every figure, and sizes that are named run also where the form has none', async (t) => {
+t.test('explicit seeds apply to every figure, and explicit sizes run even if the form skips them', async (t) => {
   const seeds = [2, 3]
   const large = cellsToRun({ ...short, sizes: new Set([10_000]), seeds })
   const targets = new Set(large.flatMap(({ cell }) => cell.targets))
@@ -71,7 +71,7 @@ t.test('packets, bytes and processor time are the median of the seeds', async (t
     )
 })
 
-t.test('each timed figure says how far its slowest seed is from the median, held against 1.5 where that can hold', async (t) => {
+t.test('each timed figure reports its spread, with a bar of 1.5 where that applies', async (t) => {
   const given = { ...short, sizes: new Set([3]), targets: new Set(['T1', 'T7', 'T14']) }
   const rows = simulatorRows({ ...given, seeds: [1, 2, 3] }, () => undefined)
   const spread = rows.filter(({ figure }) => figure.endsWith('p99 / median'))
@@ -120,12 +120,12 @@ t.test('traffic counts datagrams and messages with their headers, and the worst 
     groupOf((look) => [0, look]),
     20,
   )
-  t.ok(traffic.worstScore >= 1, 'also of a look between')
+  t.ok(traffic.worstScore >= 1, 'intermediate samples count too')
   // Of four packets three are datagrams of 100 bytes and 28 of headers, and one is a message of 50 and 87.
   t.equal(Math.round((traffic.bytesPerSecond / traffic.packetsPerSecond) * 100), Math.round(((3 * 128 + 137) / 4) * 100))
 })
 
-t.test('a seed that never comes to it is a miss, whatever the median of the others', async (t) => {
+t.test('a seed that never finishes is a miss, regardless of the median', async (t) => {
   const [row, ...more] = rowsOf({ name: 'T5 all know', bars: {} }, 3, [10, 10, Number.POSITIVE_INFINITY], 100)
   t.match(row, { skein: null, ok: false, bar: '≤ 100 ms (1 of 3 seeds never came to it)' })
   t.same(more, [])
@@ -133,14 +133,14 @@ t.test('a seed that never comes to it is a miss, whatever the median of the othe
   t.equal(worst?.skein, 90, 'the slowest of many is not their p99')
 })
 
-t.test('what fails is a row that is missed', async (t) => {
+t.test('a failed measurement becomes a missed row', async (t) => {
   const fail = async (): Promise<never> => {
     throw new Error('member 3 ended by itself with 9')
   }
   t.match(await rowsOrFault('loss', fail), [{ figure: 'loss', skein: null, ok: false, bar: /member 3 ended/ }])
 })
 
-t.test('sizes that the table has not are refused, with those it has', async (t) => {
+t.test('an unknown size is refused with the list of known sizes', async (t) => {
   const program = fileURLToPath(new URL('../../bench/overlay.js', import.meta.url))
   const { status, stdout, stderr } = spawnSync(process.execPath, [program, '--sizes', '50'], { encoding: 'utf8' })
   t.match({ status, stdout, stderr }, { status: 2, stdout: '', stderr: /3, 100 \(T9: 128\), 1000 and 10000/ })

@@ -12,11 +12,11 @@ let report: ChaosReport | undefined
 t.setTimeout(290_000)
 
 t.test(
-  'five managers under everything at once keep every key linearizable, and serve everybody after',
+  'five managers stay linearizable under all faults at once, and serve every client afterwards',
   { timeout: 280_000 },
   async (t) => {
     const historyFile = `${t.testdir()}/history.jsonl`
-    // Another seed each time: a failure prints its own, and `npm run chaos -- --seed` makes the same trouble again.
+    // Each run uses a new seed. A failure prints the seed, and `npm run chaos -- --seed` repeats the faults.
     const seed = process.pid
     const said: string[] = []
     report = await runChaos({ seed, troubleMs, historyFile, say: (words) => said.push(words) })
@@ -39,7 +39,7 @@ for (const name of ['partition', 'loss', 'full disk', 'power cut'] as const) {
   })
 }
 
-t.test('the same history with one old value read again would not have passed', async (t) => {
+t.test('the same history fails with one stale read injected', async (t) => {
   const history = report?.history ?? []
   // After the healing every client wrote this key. Its last read is changed to the first value that was there, long overwritten.
   const reads = history.filter(({ op, ok, key, value }) => key === 'k1.0' && op === 'get' && ok === true && value !== null)

@@ -11,15 +11,15 @@ export function whyNoDisks(): string | undefined {
   if (process.getuid?.() !== 0) return 'disks in files need root'
   if (spawnSync('mkfs.ext4', ['-V'], { stdio: 'ignore' }).error !== undefined)
     return 'disks in files need the command mkfs.ext4 (e2fsprogs)'
-  // The mount goes with the namespace that it is made in.
+  // The mount disappears with its namespace.
   const script = `mount -t tmpfs none /mnt && cd /mnt && truncate -s 8M probe && mkfs.ext4 -q probe && mkdir at && mount -o loop probe at`
   const { status, stderr } = spawnSync('unshare', ['-m', 'sh', '-c', script], { encoding: 'utf8' })
   return status === 0 ? undefined : `disks in files are not allowed here: ${stderr.trim().split('\n')[0]}`
 }
 
 /**
- * A disk for each machine: a file with an ext4 in it, mounted where only the machines see it. The file holds what the kernel has written to the
- * "device", so a copy of it is what a power cut leaves. Nothing of it outlives this process.
+ * One disk per machine: an ext4 image, mounted in a private namespace. The image holds only what the kernel has flushed, so a
+ * copy of it is the state after a power cut. The disks disappear when this process exits.
  */
 export class Disks {
   readonly #mounts: Namespace
@@ -57,7 +57,7 @@ export class Disk {
   readonly #mounts: Namespace
   readonly #place: string
   readonly #image: string
-  /** One change after the other: room may return while the power is off. */
+  /** Serializes changes, because a full-disk fault may end during a power cut. */
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(mounts: Namespace, place: string, image: string) {
@@ -66,15 +66,15 @@ export class Disk {
     this.#image = image
   }
 
-  /** Empty, as a new one. No process may use it. */
+  /** Creates an empty file system. No process may be using the disk. */
   async format(): Promise<void> {
     const make = `truncate -s ${sizeBytes} "$2" && mkfs.ext4 -q -m 0 "$2" && mkdir -p "$1" && ${mount}`
     await this.#run(`${unmount} && rm -f "$2" && ${make}`)
   }
 
-  /** Leaves only so much room. */
+  /** Fills the disk until `restBytes` are free. */
   async fill(restBytes: number): Promise<void> {
-    // Sparse files and the file system's own blocks: what is left is asked for again.
+    // Query the free space, because sparse files and metadata make it hard to compute.
     const free = 'df -B1 --output=avail "$1" | tail -1'
     await this.#run(
       `room=$(($(${free}) - $3)); [ "$room" -le 0 ] || fallocate -l "$room" "$1/filling" || head -c "$room" /dev/zero >"$1/filling" || true`,
@@ -86,7 +86,7 @@ export class Disk {
     await this.#run('rm -f "$1/filling"')
   }
 
-  /** What was not written to the device yet is gone. The machine's processes have ended. */
+  /** Discards unflushed writes. The machine's processes must have exited. */
   async loseUnsynced(): Promise<void> {
     await this.#run(`cp --sparse=always "$2" "$2.cut" && ${unmount} && mv "$2.cut" "$2" && ${mount}`)
   }
@@ -98,7 +98,7 @@ export class Disk {
   }
 }
 
-/** The journal is written when a program asks for it, and hardly ever by the clock: then more is lost. */
+/** A long commit interval means the journal is flushed almost only on fsync, so a power cut loses more. */
 const mount = 'mount -o loop,commit=300 "$2" "$1"'
 /** The kernel lets go of a killed process's files a moment after it is gone. */
 const unmount =

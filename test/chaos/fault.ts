@@ -6,22 +6,22 @@ import type { Machine, Machines } from './machines.js'
 /** What a fault needs of the run. */
 export interface FaultWorld {
   readonly machines: Machines
-  /** The machine that leads, if somebody answers. */
+  /** The leader's machine, if any manager responds. */
   leader(): Promise<Machine | undefined>
   /** A client of all machines except this one, and how a new machine joins through them. */
   around(machine: Machine): { readonly cluster: Cluster; readonly joinString: string }
   say(words: string): void
-  /** All machines were killed at once, and the last of them is started now. */
+  /** Called when the last machine is restarted after all were killed. */
   allStarted(): void
 }
 
 /** What a machine needs so that the fault can be made there. */
 export type Need = 'network' | 'packet filter' | 'disk'
 
-/** A kind of fault. What is done the next time follows from the seed alone. */
+/** A kind of fault. Each occurrence is determined by the seed alone. */
 export interface Fault {
   readonly needs: Need | undefined
-  /** Longest time from one of its kind to the next. Where machines are away most of the time nobody writes, and nothing is tried. */
+  /** Maximum pause between faults of this kind. With short pauses, machines are mostly down and no writes get tested. */
   readonly restMs: number
   draw(random: Random): Drawn
 }
@@ -54,7 +54,7 @@ export function defineFault<Plan>({ needs, restMs = 2_500, plan, make }: Definit
 
 export const machinesCount = 5
 
-/** Which machines are meant: the first `count` of `order` that run, after the leader if it is meant. */
+/** Selects victims: the first `count` running machines in `order`, with the leader first if `isLeader`. */
 export interface Who {
   readonly count: number
   readonly isLeader: boolean
@@ -71,7 +71,7 @@ export function planWho(random: Random, count = 1): Who {
 
 export async function find({ count, isLeader, order }: Who, { machines, leader }: FaultWorld): Promise<readonly Machine[]> {
   const first = isLeader ? await leader() : undefined
-  // Asking took a moment, in which another fault may have met a machine.
+  // Another fault may have hit a machine during the leader lookup.
   const running = order.flatMap((number) => machines.all.filter((each) => each.number === number && each.state === 'on'))
   return running.sort((a, b) => Number(b === first) - Number(a === first)).slice(0, count)
 }
@@ -80,7 +80,7 @@ export function between(random: Random, fromMs: number, toMs: number): number {
   return fromMs + below(random, toMs - fromMs)
 }
 
-/** Waits that long, or until the signal aborts: then what was done is undone as it would have been. */
+/** Waits for `ms` or until the signal aborts. Never rejects, so the caller still undoes its fault. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined)
 }

@@ -6,7 +6,7 @@ import { cutsOf } from './faults/partition.js'
 import { differences } from './own-tables.js'
 import { nextWriteAfter, standstills } from './standstill.js'
 
-t.test('a seed decides what is done: the same again, another with another seed', async (t) => {
+t.test('the same seed gives the same faults, and another seed gives different faults', async (t) => {
   const plansOf = (seed: number): unknown[] => {
     const random = seededRandom(seed)
     return faultNames.flatMap((name) => Array.from({ length: 20 }, () => faults[name].draw(random).plan))
@@ -55,11 +55,11 @@ t.test('a standstill is a time without an acknowledged write, whatever else went
     { fromMs: 10, forMs: 3_000 },
     { fromMs: 3_500, forMs: 2_100 },
   ])
-  t.equal(nextWriteAfter(history, 1_500), 2_000, 'asked for before that moment it says nothing of the time after it')
+  t.equal(nextWriteAfter(history, 1_500), 2_000, 'a write invoked earlier does not count')
   t.equal(nextWriteAfter(history, 4_500), undefined)
 })
 
-t.test('managers that applied the same entries and hold other rows are told apart by kind', async (t) => {
+t.test('table differences between managers are reported by kind of row', async (t) => {
   const same = { appliedIndex: 9, rows: { kv: '3 rows, aa', node: '5 rows, bb' } }
   t.same(
     differences(

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { isRunning, readProcess } from '../../lib/cli/demo/processes.js'
 
-// Only the end of its input ends it.
+// Ignore signals, and exit only when standard input closes.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => undefined)
 
 const undo: (() => unknown)[] = []

@@ -22,30 +22,30 @@ export interface Machine {
   readonly number: number
   readonly name: string
   readonly dir: string
-  /** What it said when it was last usable; it keeps its address. */
+  /** The machine's last ready message. Its address does not change. */
   ready: Ready | undefined
   state: 'off' | 'on' | 'paused'
   process: ChildProcess | undefined
-  /** Its own, where machines can have one; else its directory lies on this machine's. */
+  /** A private disk, where supported. Otherwise the directory is on the host's disk. */
   disk: Disk | undefined
-  /** With what it joins the cluster, until it has. */
+  /** The join string, kept until the machine has joined. */
   joinString: string | undefined
-  /** It has no power, or no disk: nobody starts it meanwhile. */
+  /** The machine has no power or no disk, and must not be started. */
   isAway: boolean
 }
 
 export interface MachinesOptions {
   readonly peer: PeerOptions
-  /** With them the machines tell what their tables hold. */
+  /** With log limits set, the machines also report their table contents. */
   readonly log?: LogLimits
   /** Gives each machine a disk of its own. @param root An empty directory for them. */
   readonly openDisks?: ((root: string) => Promise<Disks>) | undefined
 }
 
-/** The machines of a run, and whatever would outlive this process. */
+/** Owns the machines of a run and cleans up their resources. */
 export class Machines {
   readonly all: readonly Machine[]
-  /** Machines whose process ended although nobody killed it, and its last words. */
+  /** Unexpected process exits, each with its last output. */
   readonly crashes: string[] = []
   /** How often a machine took over a leader's snapshot. */
   restored = 0
@@ -54,7 +54,7 @@ export class Machines {
   readonly #disks: Disks | undefined
   readonly #janitor: ReturnType<typeof spawnJanitor>
   readonly #options: MachinesOptions
-  /** Who waits for what a machine's tables hold. */
+  /** Pending requests for a machine's table contents. */
   readonly #askers = new Map<Machine, (tables: OwnTables | undefined) => void>()
   #closing = false
 
@@ -129,7 +129,7 @@ export class Machines {
       if (machine.process !== child) return
       machine.process = undefined
       machine.state = 'off'
-      // The only end that a fault here brings about; a service manager starts it again, and again.
+      // A full disk is the only fault that makes a peer exit. Keep restarting the peer, as a service manager would.
       if (last.some((line) => /No space left|ENOSPC/.test(line))) setTimeout(() => void this.start(machine), fullRestartMs)
       else if (!this.#closing) this.crashes.push(`${name} ended by itself (${signal ?? `code ${code}`}):\n${last.join('\n')}`)
     })
@@ -169,7 +169,7 @@ export class Machines {
     return machine.ready
   }
 
-  /** What a crash of the machine looks like to the others. Resolves when the process is gone. */
+  /** Simulates a crash. Resolves when the process has exited. */
   async kill(machine: Machine): Promise<void> {
     const child = machine.process
     if (child === undefined) return
@@ -194,7 +194,7 @@ export class Machines {
     this.#order(machine, jump)
   }
 
-  /** Another machine takes its place, which has nothing. Its process has ended. */
+  /** Wipes the machine, as if it were replaced. Its process must have exited. */
   async empty(machine: Machine): Promise<void> {
     if (machine.disk === undefined) await rm(machine.dir, { recursive: true, force: true })
     else await machine.disk.format()
@@ -220,6 +220,6 @@ export class Machines {
 
 function spawnJanitor() {
   const janitor = spawn(process.execPath, [janitorFile], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
-  janitor.stdin.on('error', () => undefined) // it is gone already: then there is nothing left to tell it
+  janitor.stdin.on('error', () => undefined) // the janitor has already exited
   return janitor
 }

@@ -9,8 +9,8 @@ const flags = { network: '-n', mounts: '-m' } as const
 export type NamespaceKind = keyof typeof flags
 
 /**
- * A namespace without a name. A process that does nothing holds it, and ends when this process ends, however that happens: so no namespace stays
- * behind, and with it go its links and mounts.
+ * An anonymous namespace, held by an idle child that exits whenever this process does. So the namespace, its links and its mounts
+ * are never left behind.
  */
 export class Namespace {
   readonly #holder: Holder
@@ -40,7 +40,7 @@ export class Namespace {
     return ['nsenter', ['-t', String(this.pid), this.#flag, file, ...args]]
   }
 
-  /** It is gone when the last process in it has ended too. Any number of times. */
+  /** Releases the namespace, which disappears when its last process exits. Idempotent. */
   async close(): Promise<void> {
     if (this.#holder.exitCode !== null || this.#holder.signalCode !== null) return
     this.#holder.ref()

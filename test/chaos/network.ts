@@ -25,7 +25,7 @@ export const loopback: Network = {
 }
 
 const port = 7946
-/** A link-layer address that nobody has: what is sent there is lost without a word. */
+/** An unused link-layer address. Packets sent there are dropped silently. */
 const nowhere = '02:00:00:00:00:fe'
 const lost = `lladdr ${nowhere} nud permanent dev eth0`
 
@@ -37,18 +37,18 @@ export function whyNoNamespaces(): string | undefined {
     if (spawnSync(command, ['--help'], { stdio: 'ignore' }).error !== undefined)
       return `network namespaces need the command ${command} (${from})`
   }
-  // What this makes goes with the namespace that it is made in.
+  // These links disappear with their namespace.
   const links = 'ip link add name hub type bridge && ip link add name one type veth peer name two && ip link set one master hub'
   const { status, stderr } = spawnSync('unshare', ['-n', 'sh', '-c', links], { encoding: 'utf8' })
   return status === 0 ? undefined : `network namespaces are not allowed here: ${stderr.trim().split('\n')[0]}`
 }
 
 /**
- * A namespace for every peer, and one with the bridge that joins them. This process is a host on that bridge too, by a link of its own. The bridge
- * does not stand in the namespace of this process, where firewall rules of other programs may drop what a bridge forwards: Docker's do. A cut is a
- * wrong link-layer address for the other peer: nothing is refused or reset, packets just never arrive, in that direction only.
+ * Creates one namespace per peer and one for the bridge, to which this process is also linked. The bridge has its own namespace
+ * because host firewall rules, such as Docker's, may drop bridged packets.
  *
- * Nothing of it outlives this process, however it ends.
+ * A cut sets a wrong link-layer address for the other peer, which silently drops packets in one direction. Everything disappears
+ * when this process exits.
  */
 export async function openNamespaces(peers: number): Promise<Network> {
   const net = freeNet()
@@ -57,7 +57,7 @@ export async function openNamespaces(peers: number): Promise<Network> {
   const hub = await Namespace.open()
   const places = await Promise.all(all.map(() => Namespace.open()))
   const place = (peer: number): Namespace => places[peer] as Namespace
-  // With the bridge all links go, also those that reach into a namespace that the last packets of a killed process keep alive.
+  // Closing the bridge's namespace removes all links, even if lingering packets keep a peer's namespace alive.
   const close = async (): Promise<void> => {
     await Promise.all([hub, ...places].map((each) => each.close()))
   }
@@ -95,7 +95,7 @@ export async function openNamespaces(peers: number): Promise<Network> {
   }
 }
 
-/** From now on TCP sends again what is lost of this peer's words after at least so many milliseconds, and then at doubling intervals; 200 at first. */
+/** Sets the peer's minimum TCP retransmission timeout (default 200 ms). The timeout doubles on each retry. */
 export async function resendAfter(network: Network, peer: number, ms: number): Promise<void> {
   const net = network.listen(peer).split('.').slice(0, 3).join('.')
   const [file, args] = network.command(peer, 'ip', ['route', 'change', `${net}.0/24`, 'dev', 'eth0', 'rto_min', `${ms}ms`])

@@ -1,4 +1,4 @@
-/** Looks into a manager's own process: its tables as they are, and raft with so small a log that who was away needs a snapshot. */
+/** Instruments a manager's process: exposes its tables, and shrinks its log so that a lagging manager needs a snapshot. */
 import { createHash } from 'node:crypto'
 import { RaftRunner, type RaftRunnerOptions } from '../../lib/raft/runner/index.js'
 import { Store, tablesFromChunks } from '../../lib/store/index.js'
@@ -17,7 +17,7 @@ export type LogLimits = Pick<RaftRunnerOptions, 'snapshotEveryEntries' | 'traili
 let store: Store | undefined
 
 /**
- * Before a peer is made. Neither is an option of `createPeer`, so the two functions that open a manager's parts are wrapped.
+ * Call before creating the peer. `createPeer` has no options for this, so `RaftRunner.open` and `Store.open` are wrapped.
  * @param restored Called when the tables were replaced by a leader's snapshot.
  */
 export function watchOwnTables(limits: LogLimits, restored: () => void): void {
@@ -55,7 +55,7 @@ export async function readOwnTables(): Promise<OwnTables | undefined> {
   return { appliedIndex: tables.version, rows: Object.fromEntries(rows) as Record<string, string> }
 }
 
-/** Kinds of rows in which managers differ that have applied the same entries: one line each. */
+/** One line for each kind of row that differs between managers at the same applied index. */
 export function differences(tables: ReadonlyMap<string, OwnTables>): readonly string[] {
   const kinds = new Set([...tables.values()].flatMap(({ rows }) => Object.keys(rows)))
   return [...kinds].flatMap((kind) => {

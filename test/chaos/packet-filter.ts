@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import type { Network } from './network.js'
 
-/** What is done to the packets that arrive at a peer's namespace, of whatever protocol, before anybody sees them. */
+/** Filter rules for the packets that arrive at a peer's namespace. */
 export interface Filtered {
   /** Part of all packets that is dropped at random: 0 to 1. */
   readonly lossRate?: number
@@ -16,7 +16,7 @@ export function whyNoPacketFilter(): string | undefined {
   return error === undefined && status === 0 ? undefined : 'filtering packets needs the command nft (nftables)'
 }
 
-/** From now on exactly this happens to what arrives at this peer; nothing when nothing is named. */
+/** Replaces the peer's inbound filter rules. Empty rules let everything pass. */
 export async function filterPackets(
   network: Network,
   peer: number,
@@ -28,7 +28,7 @@ export async function filterPackets(
   ]
   const table = 'table inet skein_faults'
   const chain = ['chain arriving {', 'type filter hook input priority 0; policy accept;', ...rules, '}']
-  // Made before it is deleted, so that the first time is like every other.
+  // Create the table first, so that the delete also succeeds on the first call.
   const lines = [table, `delete ${table}`, ...(rules.length > 0 ? [`${table} {`, ...chain, '}'] : [])]
   const [file, args] = network.command(peer, 'nft', ['-f', '-'])
   const child = spawn(file, args, { stdio: ['pipe', 'ignore', 'pipe'] })

@@ -1,6 +1,6 @@
 /**
- * One manager as a process: its options as JSON in the first argument, one line of JSON on standard output once it is usable. With the limits of
- * its log as JSON in the second argument it also says when it took over a leader's snapshot, and what its tables hold when it is asked.
+ * One manager as a process. Takes its options as JSON in the first argument, and prints a JSON line when ready. With log limits
+ * as JSON in the second argument, it also reports snapshot restores and answers queries for its tables.
  */
 import { createInterface } from 'node:readline'
 import { createPeer, type PeerOptions } from '../../lib/index.js'
@@ -29,7 +29,7 @@ createInterface({ input: process.stdin }).on('line', async (line) => {
 process.stdin.unref()
 if (limits !== undefined) watchOwnTables(JSON.parse(limits) as LogLimits, () => say({ restored: true }))
 const peer = await createPeer(JSON.parse(options) as PeerOptions)
-// Only the founder's is needed; one that comes back into a broken cluster may have none.
+// Only the founder's invite is needed. The call may fail after a restart into a broken cluster.
 const invite = await peer.invite('manager', { deadlineMs: 1_000 }).catch(() => undefined)
 say({ address: peer.address, invite })
 const error = await peer.ended

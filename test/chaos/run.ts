@@ -22,7 +22,7 @@ export interface ChaosOptions {
   readonly historyFile: string
   /** Kinds of fault to make. Default: all that can be made here. */
   readonly only?: readonly FaultName[]
-  /** Told what happens, a line each. */
+  /** Receives one line per event. */
   readonly say?: (words: string) => void
 }
 
@@ -33,7 +33,7 @@ export interface ChaosReport {
   readonly recovered: boolean
   /** Machines whose process ended although nobody killed it. */
   readonly crashes: readonly string[]
-  /** In what the managers' own tables differ after they have applied the same entries. */
+  /** Differences between the managers' tables at the same applied index. */
   readonly differences: readonly string[]
   /** How often each kind of fault was made. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>
@@ -41,7 +41,7 @@ export interface ChaosReport {
   readonly skipped: readonly { readonly fault: FaultName; readonly why: string }[]
   /** How often a manager took over a leader's snapshot. */
   readonly snapshots: number
-  /** When nobody's write was acknowledged for more than a second, the longest first. */
+  /** Periods of over a second without an acknowledged write, longest first. */
   readonly standstills: readonly Standstill[]
   /** Milliseconds from the last start to the next acknowledged write, each time all managers were off at once; the last one without other faults. */
   readonly afterAllKilledMs: readonly (number | undefined)[]
@@ -56,32 +56,32 @@ export interface ChaosReport {
 
 const clientsPerMachine = 2
 const keysAtOnce = 4
-/** After this long other keys are used: what is judged at once then stays small, however long the run. */
+/** Clients switch keys at this interval, which keeps each key's history short enough to check. */
 const keysForMs = 30_000
-/** A healed cluster that answers nobody for this long will not. */
+/** Recovery counts as failed after this time. */
 const recoveryMs = 60_000
 const firstWithinMs = 8_000
-/** No machine ran that it could be made on. */
+/** Retry delay when a fault found no running machine. */
 const againMs = 500
 /** Small, so that a manager that was away for some seconds needs a snapshot. */
 const log = { snapshotEveryEntries: 100, trailingEntries: 20 }
 
-/** Whether everything a report says is as it should be. */
+/** Whether the run passed. */
 export function isGood(report: ChaosReport): boolean {
   const { verdict, recovered, crashes, differences } = report
   return verdict.outcome === 'linearizable' && recovered && crashes.length === 0 && differences.length === 0
 }
 
-/** What faults need and cannot have here, with the reason. */
+/** For each prerequisite of a fault, the reason why this machine lacks it, if any. */
 export function whyMissing(): Readonly<Record<Need, string | undefined>> {
   const network = whyNoNamespaces()
   return { network, 'packet filter': network ?? whyNoPacketFilter(), disk: whyNoDisks() }
 }
 
 /**
- * Five managers as processes, two clients at each, and all kinds of faults at once; then everything is healed, everybody must get answers
- * again, the managers' tables are compared, and the history is judged. The seed decides what is done, but not when processes and disks get to it:
- * a second run with it is alike, not equal.
+ * Runs five manager processes, each with two clients, under all faults at once. Then heals everything, checks that every client
+ * is served, compares the managers' tables and checks the history. The seed fixes the faults but not process and disk timing, so
+ * runs with the same seed are only similar.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const { seed, troubleMs, historyFile, only = faultNames, say = () => undefined } = options
@@ -139,7 +139,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
 
 interface RunParts {
   readonly machines: Machines
-  /** Two at each machine, in the machines' order. */
+  /** Two clients per machine, in machine order. */
   readonly clusters: readonly Cluster[]
   readonly invite: string
   readonly file: WriteStream
@@ -147,7 +147,7 @@ interface RunParts {
   readonly say: (words: string) => void
 }
 
-/** What happens between the cluster's first and last moment. */
+/** One chaos run on a cluster that is already founded. */
 class Run {
   readonly history: Operation[] = []
   readonly counts: Partial<Record<FaultName, number>> = {}
@@ -174,7 +174,7 @@ class Run {
     })
   }
 
-  /** Faults, then peace. Resolves to whether every client was served again. */
+  /** Injects faults, then heals. Resolves to whether every client was served again. */
   async play(kinds: readonly FaultName[], troubleMs: number): Promise<boolean> {
     const ending = new AbortController()
     const working = this.#clients.map((client) => client.work(ending.signal))
@@ -195,9 +195,9 @@ class Run {
     return recovered
   }
 
-  /** Makes one kind of fault, again and again, until the signal aborts; then nothing of it is left. */
+  /** Repeats one kind of fault until the signal aborts, undoing each occurrence. */
   async #repeat(name: FaultName, signal: AbortSignal): Promise<void> {
-    // Each kind has numbers of its own: how often another was made changes nothing.
+    // Each kind has its own random stream, so that the kinds do not affect each other.
     const random = seededRandom(this.#parts.seed * 1_000 + 500 + faultNames.indexOf(name))
     const world: FaultWorld = {
       machines: this.#parts.machines,
@@ -226,7 +226,7 @@ class Run {
     await machines.network.cut?.([])
   }
 
-  /** Whether each client gets an answer to a read and a write, each within its own patience, before all patience ends. */
+  /** Whether every client completes a read and a write within `recoveryMs`. */
   async #served(): Promise<boolean> {
     const endMs = performance.now() + recoveryMs
     const served = await Promise.all(
@@ -242,7 +242,7 @@ class Run {
     return served.every((each) => each)
   }
 
-  /** All at once, with no other fault: how long until somebody can write again? */
+  /** Restarts all machines at once, without other faults, and measures the time until the next write. */
   async #restartAll(): Promise<void> {
     const { machines } = this.#parts
     await Promise.all(machines.all.map((machine) => machines.kill(machine)))
@@ -254,7 +254,7 @@ class Run {
     this.#say(`all were killed and started again: the next write took ${nextWriteAfter(this.history, startedMs)?.toFixed(0)} ms`)
   }
 
-  /** Waits until all managers have applied the same entries; what they then differ in is a fault of the product. */
+  /** Waits until all managers have applied the same entries. Any difference between their tables is then a bug. */
   async #compareTables(): Promise<readonly string[]> {
     const { machines } = this.#parts
     const endMs = performance.now() + recoveryMs

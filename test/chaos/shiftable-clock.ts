@@ -9,7 +9,7 @@ export interface ClockJump {
   readonly byMs: number
 }
 
-/** Returns what makes them jump. */
+/** Patches the clocks and returns a function that makes them jump. */
 export function shiftClocks(): (jump: ClockJump) => void {
   const shiftMs = { wall: 0, monotonic: 0 }
   const wallNow = Date.now.bind(Date)

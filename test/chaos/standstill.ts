@@ -1,12 +1,12 @@
 import type { Operation } from '../../lib/sim/linearizability/index.js'
 
-/** A time in which no write of anybody was acknowledged. */
+/** A period without any acknowledged write. */
 export interface Standstill {
   readonly fromMs: number
   readonly forMs: number
 }
 
-/** Those over `overMs`, the longest first. */
+/** Standstills longer than `overMs`, longest first. */
 export function standstills(history: readonly Operation[], overMs: number): readonly Standstill[] {
   const writtenMs = history
     .flatMap(({ op, ok, returnUs }) => (op !== 'get' && ok === true && returnUs !== null ? [returnUs / 1_000] : []))

@@ -15,9 +15,9 @@ export interface WorkloadWorld {
 
 /** Longest wait for an answer; past it the outcome is unknown. */
 const deadlineMs = 2_000
-/** Longest thought between two operations of one client. */
+/** Maximum think time between a client's operations. */
 const thoughtMs = 25
-/** Errors that say that the operation has not happened and will not; any other leaves that open. */
+/** These errors guarantee that the operation had no effect. After any other error the outcome is unknown. */
 const definite: ReadonlySet<string> = new Set([
   'ERR_SKEIN_NO_QUORUM',
   'ERR_SKEIN_NOT_LEADER',
@@ -25,7 +25,7 @@ const definite: ReadonlySet<string> = new Set([
   'ERR_SKEIN_UNREACHABLE',
 ])
 
-/** What a client last saw of a key: compare-and-sets go by version, which here means the same as by value, as every value is written once. */
+/** A client's last view of a key. Every value is unique, so comparing versions is equivalent to comparing values. */
 interface Seen {
   readonly value: Value
   readonly version: number | 'absent'
@@ -79,7 +79,7 @@ export class Client {
   }
 
   async #cas(key: string): Promise<void> {
-    // Mostly from what the key holds now, so that many succeed; else from what was seen some time ago.
+    // Usually read first, so that many attempts succeed. Otherwise use an older version.
     if (!this.#seen.has(key) || this.#world.random() < 0.7) await this.get(key)
     const seen = this.#seen.get(key)
     if (seen === undefined) return

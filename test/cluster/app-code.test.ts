@@ -1,10 +1,10 @@
-/** Apps embed peers: what they hear of leadership, and what their mistakes and their haste may not do. */
+/** Embedding apps: leadership events, and isolation from the app's exceptions and aborts. */
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { connect, type Peer } from '../../lib/index.js'
 import { eventually, startPeer } from './support.js'
 
-t.test('who leads hears it when it does, and a listener that throws harms nobody', { timeout: 120_000 }, async (t) => {
+t.test('a peer is notified when it becomes leader, and a throwing listener does no harm', { timeout: 120_000 }, async (t) => {
   const first = await startPeer(t, {})
   const join = await first.invite('manager')
   const others = [await startPeer(t, { join }), await startPeer(t, { join })]
@@ -27,7 +27,7 @@ t.test('who leads hears it when it does, and a listener that throws harms nobody
   await t.rejects(first.nodes.list(), { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('a caller that gives up takes no other one with it', { timeout: 120_000 }, async (t) => {
+t.test('aborting one call does not affect other calls', { timeout: 120_000 }, async (t) => {
   const sockets = new Set<Socket>()
   const silent = createServer((socket) => sockets.add(socket))
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))

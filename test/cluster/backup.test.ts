@@ -6,7 +6,7 @@ import { eventually, freshDir, startPeer } from './support.js'
 
 const passphrase = 'correct horse'
 
-/** Says its secret, then stays. */
+/** Prints its secret and keeps running. */
 const tellsSecret = ['sh', '-c', 'cat "$SKEIN_SECRETS/password"; echo; exec sleep 1000']
 
 async function running(peer: Peer, service: string): Promise<readonly string[]> {
@@ -58,12 +58,12 @@ t.test(
     const operator = await connect(manager)
     t.teardown(() => operator.stop())
     const size = await writeBackup(file, operator.backup({ passphrase }))
-    t.equal((await stat(file)).size, size, 'an operator makes one too, in the place of the first')
+    t.equal((await stat(file)).size, size, 'an operator’s backup replaces the first file')
     await t.rejects(writeBackup(file, w1.backup({ passphrase })), { code: 'ERR_SKEIN_FORBIDDEN' })
     await t.rejects(writeBackup(file, m1.backup({ passphrase: '' })), { code: 'ERR_SKEIN_INVALID_OPTION' })
     const aborted = writeBackup(file, m1.backup({ passphrase, signal: AbortSignal.abort() }))
     await t.rejects(aborted, { code: 'ERR_SKEIN_ABORTED' })
-    t.equal((await stat(file)).size, size, 'what fails leaves the last good one')
+    t.equal((await stat(file)).size, size, 'a failed backup leaves the previous file intact')
     t.same(await readdir(join(file, '..')), ['cluster.backup'], 'and nothing beside it')
 
     const dir = join(freshDir(t), 'new')
@@ -80,7 +80,7 @@ t.test(
     t.not(now.status().cluster, m1.status().cluster)
     t.equal(now.name, 'm1')
     const entry = await now.kv.get('count')
-    t.ok(Number(Buffer.from(entry?.value ?? '').toString()) >= acknowledged, 'what was acknowledged before is in it')
+    t.ok(Number(Buffer.from(entry?.value ?? '').toString()) >= acknowledged, 'the backup includes earlier acknowledged writes')
     t.ok((entry?.version ?? 0) > lastVersion, 'a version that is read is above all before')
     t.ok((await now.kv.put('count', 'new')) > (entry?.version ?? 0), 'and so is the next')
     t.match(await now.nodes.get('w1'), { state: 'down', labels: { zone: 'eu' } })

@@ -28,12 +28,12 @@ t.test(
     t.same((await manager.configs.list({ labels: { of: 'web' } })).items, [made], 'a list shows no data')
 
     const command = ['sh', '-c', 'echo "$SKEIN_CONFIGS"; exec sleep 1000']
-    const wish = (configs: readonly (string | { config: string; target: string })[]) => ({
+    const specWith = (configs: readonly (string | { config: string; target: string })[]) => ({
       name: 'web',
       task: { command, configs },
     })
-    await t.rejects(manager.services.create(wish(['large', 'typo'])), { code: 'ERR_SKEIN_NOT_FOUND', message: /config typo/ })
-    await manager.services.create(wish([{ config: 'app.conf', target: '/etc/app/app.conf' }, 'large']))
+    await t.rejects(manager.services.create(specWith(['large', 'typo'])), { code: 'ERR_SKEIN_NOT_FOUND', message: /config typo/ })
+    await manager.services.create(specWith([{ config: 'app.conf', target: '/etc/app/app.conf' }, 'large']))
     const place = await eventually('its line', async () => {
       for await (const { text } of manager.services.logs('web')) if (text.startsWith('/')) return text
       return undefined
@@ -68,7 +68,7 @@ t.test(
 )
 
 t.test(
-  'a leader that runs tasks itself keeps their configs whole, and goes on when a service is removed whose lines are followed',
+  'a leader keeps its own tasks’ configs intact, and survives the removal of a service whose logs are followed',
   { timeout: 180_000 },
   async (t) => {
     const seen: string[] = []

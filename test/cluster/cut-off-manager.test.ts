@@ -1,4 +1,4 @@
-/** One manager is cut off from the others, and clients and workers still reach it: they go on with another one. */
+/** One manager is cut off from the other managers. Clients and workers that still reach it must switch to another manager. */
 import t from 'tap'
 import { type Client, connect } from '../../lib/index.js'
 import { found, leaderOf, type Place, split, type Town } from './places.js'
@@ -19,7 +19,7 @@ async function clientOf(t: Teardown, { managers }: Town, first: Place): Promise<
   return client
 }
 
-/** Keys set, as a watch tells them from one written by the leader on. */
+/** Collects the keys that a watch reports, starting with a key written by the leader. */
 async function keysTold(
   t: Teardown,
   cluster: Pick<Client, 'watch'>,
@@ -54,7 +54,7 @@ t.test('calls and watches move from a manager without a leader to one that has o
   )
   await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
   await leader.peer.kv.put('written-meanwhile', '1')
-  await eventually('the watch tells what it missed', async () => seen.includes('written-meanwhile'))
+  await eventually('the watch delivers the missed change', async () => seen.includes('written-meanwhile'))
   await client.kv.put('by-client', '1')
   t.equal((await client.nodes.list()).stale, false)
   await (town.workers[0] as Place).peer.kv.put('by-worker', '1')
@@ -80,7 +80,7 @@ t.test(
     heal()
     await eventually('it knows the leader again', async () => (await cut.peer.clusterStatus()).leader !== undefined)
     await cut.peer.kv.put('after', '1')
-    await eventually('the watch tells that too', async () => seen.at(-1) === 'after')
+    await eventually('the watch delivers the later change', async () => seen.at(-1) === 'after')
     await end()
   },
 )

@@ -24,7 +24,7 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
       Finding
     >
   }
-  const healthy = await eventually('all three vote, and say how they are', async () => {
+  const healthy = await eventually('all three vote and report their health', async () => {
     const found = await examine()
     return found.quorum.state === 'fine' && found.nodes.state === 'fine' ? found : undefined
   })
@@ -53,7 +53,7 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
 })
 
 t.test(
-  'it names nodes of release 0.1.0, which say little of themselves',
+  'skein doctor lists nodes of release 0.1.0, which report little health data',
   { timeout: 180_000, skip: withoutFirstRelease },
   async (t) => {
     const yard = new ReleaseYard()
@@ -67,7 +67,7 @@ t.test(
     }
     const first = await yard.start('first', 'm1', '--invite')
     await yard.start('first', 'w1', '--join', first.ready.invite?.worker ?? '')
-    const old = await eventually('both say how busy they are', async () => {
+    const old = await eventually('both nodes report their load', async () => {
       const found = examine()
       return found.nodes?.text.startsWith('m1, w1 are of a release') ? found : undefined
     })
@@ -75,7 +75,7 @@ t.test(
 
     await first.end('SIGTERM')
     await yard.start('this', 'm1')
-    const mixed = await eventually('the new one says how it is', async () => {
+    const mixed = await eventually('the new node reports its health', async () => {
       const found = examine()
       return found.nodes?.text === 'w1 is of a release that says nothing of certificate, clock, log and disk' &&
         found.disks?.text !== 'not known of any node'

@@ -23,13 +23,13 @@ t.test(
     const join = await manager.invite('worker')
     const workers = await Promise.all(['w1', 'w2', 'w3'].map((name) => startPeer(t, { name, join })))
     const [w1, w2, w3] = workers as [Peer, Peer, Peer]
-    const news = manager.watch({ kinds: ['network'] })[Symbol.asyncIterator]()
-    t.equal((await news.next()).value?.type, 'mark')
-    const told = news.next()
+    const updates = manager.watch({ kinds: ['network'] })[Symbol.asyncIterator]()
+    t.equal((await updates.next()).value?.type, 'mark')
+    const told = updates.next()
     await manager.networks.create({ name: 'a' })
     await manager.networks.create({ name: 'b' })
     t.match((await told).value, { type: 'set', kind: 'network', object: { name: 'a' }, was: undefined })
-    await news.return?.()
+    await updates.return?.()
     t.same(
       (await w1.networks.list()).items.map(({ name }) => name).sort(),
       ['a', 'b', 'default'],
@@ -72,7 +72,7 @@ t.test(
     await t.rejects(w3.services.endpoints('web'), { code: 'ERR_SKEIN_FORBIDDEN' })
     await t.rejects(manager.networks.remove('a'), { code: 'ERR_SKEIN_PRECONDITION', message: /used by web/ })
 
-    // Endpoints are known before the record says that their tasks run; of two slots the one that runs stays.
+    // Endpoints appear before their tasks are recorded as running. Wait for both, because a scale-down keeps the running slot.
     await eventually('both run by the record', async () => (await manager.services.get('web')).running === 2)
     await manager.services.scale('web', 1)
     for (const peer of [manager, w1, w2].filter(({ id }) => id === manager.id || id === one?.node))
@@ -142,7 +142,7 @@ t.test(
 )
 
 t.test(
-  'of a process that was killed no endpoint is left, also for who comes after, and its tasks answer elsewhere',
+  'a killed process leaves no endpoints, even for nodes that join later, and its tasks move',
   { timeout: 180_000 },
   async (t) => {
     const fleet = await Fleet.open('remove')

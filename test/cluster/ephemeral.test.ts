@@ -1,4 +1,4 @@
-/** Workers without a directory: what is started under the name of one that is gone takes its place. */
+/** Workers without a directory: a new worker replaces a dead worker of the same name. */
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
 import { Laptop } from './laptop.js'
@@ -6,7 +6,7 @@ import { eventually, freePorts, quick, startPeer } from './support.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']
 
-t.test('a worker that keeps nothing is killed, and the next of its name comes in at once', { timeout: 180_000 }, async (t) => {
+t.test('a killed ephemeral worker is replaced at once by a new worker of the same name', { timeout: 180_000 }, async (t) => {
   const manager = await startPeer(t, { name: 'm1', availability: 'drain' })
   const [port] = await freePorts(1)
   const worker = { name: 'w1', dir: undefined, join: await manager.invite('worker'), listen: `127.0.0.1:${port}` }

@@ -47,7 +47,7 @@ t.test(
   },
 )
 
-t.test('a task nobody can take is pending and says why, node by node', { timeout: 180_000 }, async (t) => {
+t.test('an unschedulable task stays pending, with a reason for each node', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   await peer.services.create(spec('fussy', ['true'], { placement: { constraints: ['node.labels.disk == ssd'] } }))
   const why = await eventually('a reason', async () => {
@@ -117,7 +117,7 @@ t.test('the lines of a task that failed can still be read, and its end is final'
   t.same(texts, ['my last words'])
 })
 
-t.test('a watch tells every change in order, from the version of the list on', { timeout: 180_000 }, async (t) => {
+t.test('a watch delivers every change in order, starting at the version of a list', { timeout: 180_000 }, async (t) => {
   const peer = await solo(t)
   const { version } = await peer.services.list()
   const stop = new AbortController()
@@ -160,7 +160,7 @@ t.test('a peer that listens everywhere is reached at an address, never at a wild
   }
 })
 
-t.test('what no type allows is refused by a rejection that names it, also when the manager asks itself', async (t) => {
+t.test('an argument of the wrong type is rejected by name, even in a local call on a manager', async (t) => {
   const peer = await solo(t)
   const refused: [string, () => Promise<unknown>][] = [
     ['invite', () => peer.invite('king' as 'manager')],

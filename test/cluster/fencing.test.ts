@@ -1,4 +1,4 @@
-/** A worker that no manager can be sure to have heard stops what must not run twice, before the same begins elsewhere: on real links. */
+/** Self-fencing over real links: a worker without confirmed leader contact stops a fenced task before its replacement starts. */
 import t from 'tap'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
@@ -61,7 +61,7 @@ class Town {
     return place
   }
 
-  /** Nothing passes between these and all others, and nobody is told. */
+  /** Silently partitions these nodes from all others. */
   cutOff(some: readonly Place[]): void {
     for (const one of some)
       for (const other of this.places)
@@ -93,14 +93,14 @@ const spec = (name: string, more: Partial<ServiceSpec['task']> = {}): ServiceSpe
 const edge = { labels: { place: 'edge' } }
 
 t.test(
-  'who is cut off from all managers, and who hears only one that leads no more, stops its fenced task before another starts',
+  'a worker that reaches no manager, or only a deposed leader, stops its fenced task before a replacement starts',
   async (t) => {
     const town = new Town(t)
     const m1 = await town.add('m1', {})
     const join = { manager: await m1.peer.invite('manager'), worker: await m1.peer.invite('worker') }
     for (const name of ['m2', 'm3']) await town.add(name, { join: join.manager })
     const workers: Place[] = []
-    // Seven in all: two that fall silent together are not so many that everybody waits for a minute.
+    // With seven nodes, two silent nodes are too few to trigger the one-minute brake.
     for (const name of ['w1', 'w2', 'w3', 'w4'])
       workers.push(await town.add(name, { join: join.worker, ...(['w1', 'w2'].includes(name) && edge) }))
     const managers = town.places.filter(({ name }) => name.startsWith('m'))
@@ -120,7 +120,7 @@ t.test(
     t.ok(first.endedMs !== undefined && first.endedMs < second.beganMs, 'the first had ended, by itself')
     t.ok(unfenced !== undefined && unfenced.endedMs === undefined, 'and what need not be fenced runs on there')
     town.heal()
-    const told = await eventually('it tells what it did', async () => {
+    const told = await eventually('the worker reports the fencing', async () => {
       const { items } = await m1.peer.tasks.list({ service: 'fenced' })
       return items.find(({ id, observed }) => id === first.task && observed === 'shutdown')
     })
@@ -128,7 +128,7 @@ t.test(
     await eventually('all are ready', async () => (await m1.peer.nodes.list()).items.every(({ state }) => state === 'ready'))
     t.equal(town.runsOf(fenced.id).length, 2, 'and it does not run there again')
 
-    // The worker and the leader it talks to, apart from all others: each hears the other well, and neither counts.
+    // Isolate the worker together with the leader. They still reach each other, but the leader has no quorum.
     const leader = await eventually('a leader', async () => managers.find(({ peer }) => peer.leading))
     const where = workers.find(({ name }) => name === second.node) as Place
     town.cutOff([leader, where])

@@ -35,7 +35,7 @@ t.test('three identical peers found one cluster, and each of them votes', { time
   const { version } = await first.kv.put('a', Buffer.from('1')).then((version) => ({ version }))
   t.ok(version > 0)
 
-  t.test('the same string lets more of them in, with and without expect', async (t) => {
+  t.test('the same join string admits more peers, with and without expect', async (t) => {
     const more = await startPeer(t, { join, expect: 3, dir: freshDir(t) })
     t.equal(more.role, 'manager')
     t.equal(more.status().cluster, first.status().cluster)
@@ -43,7 +43,7 @@ t.test('three identical peers found one cluster, and each of them votes', { time
     t.equal(plain.status().cluster, first.status().cluster)
   })
 
-  t.test('with it a client operates, and after a rotation nobody comes in by it any more', async (t) => {
+  t.test('a founding token gives a client operator rights, and stops working after a rotation', async (t) => {
     await using client = await connect(join)
     await client.nodes.list()
     await client.tokens.rotate('manager')
@@ -53,35 +53,39 @@ t.test('three identical peers found one cluster, and each of them votes', { time
   })
 })
 
-t.test('two of three found nothing, and say who is missing; the third makes them one', { timeout: 180_000 }, async (t) => {
-  const ports = await freePorts(3)
-  const join = joinString(ports)
-  const words: string[] = []
-  const logger = {
-    debug: () => undefined,
-    info: () => undefined,
-    warn: (_: object, msg: string) => void words.push(msg),
-    error: () => undefined,
-  }
-  const start = (at: number): Promise<Peer> =>
-    startPeer(t, { join, expect: 3, listen: `127.0.0.1:${ports[at]}`, dir: freshDir(t), logger })
-  let started = 0
-  const two = [start(0), start(1)].map(async (peer) => {
-    await peer
-    started++
-  })
-  await eventually('a word of who is waited for', async () => words.find((word) => /3 peers have met/.test(word)))
-  t.equal(started, 0)
-  t.ok(
-    words.some((word) => /2 of 3 here/.test(word) && word.includes(`missing: 127.0.0.1:${ports[2]}`)),
-    'who is here is named, and the address that does not answer',
-  )
-  const third = await start(2)
-  await Promise.all(two)
-  t.equal((await managersOf(third)).length, 3)
-})
+t.test(
+  'two of three founders wait and report the missing peer, and the third completes the cluster',
+  { timeout: 180_000 },
+  async (t) => {
+    const ports = await freePorts(3)
+    const join = joinString(ports)
+    const words: string[] = []
+    const logger = {
+      debug: () => undefined,
+      info: () => undefined,
+      warn: (_: object, msg: string) => void words.push(msg),
+      error: () => undefined,
+    }
+    const start = (at: number): Promise<Peer> =>
+      startPeer(t, { join, expect: 3, listen: `127.0.0.1:${ports[at]}`, dir: freshDir(t), logger })
+    let started = 0
+    const two = [start(0), start(1)].map(async (peer) => {
+      await peer
+      started++
+    })
+    await eventually('a log line about the missing peer', async () => words.find((word) => /3 peers have met/.test(word)))
+    t.equal(started, 0)
+    t.ok(
+      words.some((word) => /2 of 3 here/.test(word) && word.includes(`missing: 127.0.0.1:${ports[2]}`)),
+      'the line names the peers present and the unreachable address',
+    )
+    const third = await start(2)
+    await Promise.all(two)
+    t.equal((await managersOf(third)).length, 3)
+  },
+)
 
-t.test('one of the first comes back with the same options, as the same node', { timeout: 180_000 }, async (t) => {
+t.test('a founder restarts with the same options as the same node', { timeout: 180_000 }, async (t) => {
   const ports = await freePorts(2)
   const join = joinString(ports)
   const options = ports.map((port) => ({ join, expect: 2, listen: `127.0.0.1:${port}`, dir: freshDir(t) }))
@@ -99,7 +103,7 @@ t.test('one of the first comes back with the same options, as the same node', { 
   t.equal(Buffer.from(kept.value).toString(), 'here')
 })
 
-t.test('one seed address is enough: the others are heard of there', { timeout: 180_000 }, async (t) => {
+t.test('one seed address is enough to discover the other founders', { timeout: 180_000 }, async (t) => {
   const [port = 0] = await freePorts(1)
   const join = joinString([port])
   const options: PeerOptions = { join, expect: 3, timing: quick }
@@ -113,7 +117,7 @@ t.test('one seed address is enough: the others are heard of there', { timeout: 1
 })
 
 t.test(
-  'a founder whose only address is its own hears from others that the cluster is there, and joins it where it heard of them',
+  'a founder that only knows its own address joins the existing cluster through a peer that contacts it',
   { timeout: 180_000 },
   async (t) => {
     const [port = 0, taken = 0] = await freePorts(2)
@@ -122,7 +126,7 @@ t.test(
     const late = createPeer({ join: joinString([port], token), expect: 3, listen: `127.0.0.1:${port}`, timing: quick })
     t.teardown(async () => (await late).stop())
 
-    // Somebody of the founder's address who greets it, as the founder did before it knew the end.
+    // A stand-in with the founder's address greets the late peer, as the founder did before founding completed.
     const gone = new AbortController()
     const parsed = parseJoinString(joinString([port], token))
     const self = {
@@ -144,7 +148,7 @@ t.test(
       logger: silentLogger,
       signal: gone.signal,
     })
-    // It may hear from the one it greets, before it is told to go, that the cluster is there.
+    // The greeter may learn from the late peer that the cluster exists before being aborted.
     const greeting = greeter.hold().catch((error: unknown) => t.match(error, { code: 'ERR_SKEIN_ABORTED' }))
     const peer = await late
     gone.abort()
@@ -155,7 +159,7 @@ t.test(
 )
 
 t.test(
-  'another founding token meets nobody; of two with different numbers each ends, and says what to do',
+  'founders with different tokens do not meet, and two that expect different counts both stop with a remedy',
   { timeout: 180_000 },
   async (t) => {
     const ports = await freePorts(2)
@@ -164,7 +168,7 @@ t.test(
     t.teardown(() => giveUp.abort())
     const common = { signal: giveUp.signal, timing: quick }
     const foreign = createPeer({ ...common, join: joinString(ports), expect: 2 })
-    const gaveUp = t.rejects(foreign, { code: 'ERR_SKEIN_ABORTED' }, 'who has another token waits for its own kind')
+    const gaveUp = t.rejects(foreign, { code: 'ERR_SKEIN_ABORTED' }, 'a peer with another token keeps waiting')
     const refusal = {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option: 'expect' },
@@ -179,20 +183,16 @@ t.test(
   },
 )
 
-t.test(
-  'one who was given another number keeps nobody from founding, and joins what the others founded',
-  { timeout: 180_000 },
-  async (t) => {
-    const ports = await freePorts(3)
-    const join = joinString(ports)
-    const start = (at: number, expect: number): Promise<Peer> => startPeer(t, { join, expect, listen: `127.0.0.1:${ports[at]}` })
-    const peers = await Promise.all([start(0, 2), start(1, 3), start(2, 2)])
-    t.equal(new Set(peers.map((peer) => peer.status().cluster)).size, 1)
-  },
-)
+t.test('a peer that expects a different count does not block founding, and joins afterwards', { timeout: 180_000 }, async (t) => {
+  const ports = await freePorts(3)
+  const join = joinString(ports)
+  const start = (at: number, expect: number): Promise<Peer> => startPeer(t, { join, expect, listen: `127.0.0.1:${ports[at]}` })
+  const peers = await Promise.all([start(0, 2), start(1, 3), start(2, 2)])
+  t.equal(new Set(peers.map((peer) => peer.status().cluster)).size, 1)
+})
 
 t.test(
-  'of two founders of one name none founds, and who asks the other is told to take its own',
+  'two founders with the same name do not found a cluster, and the error asks for distinct names',
   { timeout: 180_000 },
   async (t) => {
     const ports = await freePorts(2)

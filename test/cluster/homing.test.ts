@@ -8,7 +8,7 @@ import { eventually, freshDir, quick, startPeer } from './support.js'
 
 t.setTimeout(240_000)
 
-t.test('a worker whose manager was restarted goes back to it, and neither its session nor its task ends for it', async (t) => {
+t.test('a worker returns to its restarted manager without losing its session or its task', async (t) => {
   const dirs = ['m1', 'm2', 'm3'].map((name) => ({ name, dir: freshDir(t), availability: 'drain' as const }))
   const [first, ...others] = dirs as [(typeof dirs)[0], ...typeof dirs]
   const managers: Peer[] = [await startPeer(t, first)]
@@ -41,7 +41,7 @@ t.test('a worker whose manager was restarted goes back to it, and neither its se
   })()
 
   await home.stop()
-  // Were it back at once, the session could open there at once.
+  // Wait for the failover. After an immediate restart, the session could simply reopen on the same manager.
   await eventually('the session goes through another', async () => worker.metrics().skein_session_away === 1)
   const back = await startPeer(t, dirs[managers.indexOf(home)] ?? first)
   t.equal(back.address, home.address)

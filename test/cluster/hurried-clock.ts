@@ -1,7 +1,7 @@
 import type { Clock } from '../../lib/base/clock.js'
 import { systemClock } from '../../lib/peer/machine/system-world.js'
 
-/** A clock on which time passes several times as fast, timers included: hours of patience in minutes, and all patiences in proportion. */
+/** A clock that runs several times faster, timers included. All timeouts shrink in proportion. */
 export class HurriedClock implements Clock {
   readonly #times: number
   readonly #from = { nowMs: systemClock.now(), wallMs: systemClock.wallMs() }

@@ -1,4 +1,4 @@
-/** Managers without a directory: each start is another node, so that one that stops must not stay behind as a dead voter. */
+/** A manager without a directory is a new node on every start, so a stopped one must not remain as a dead voter. */
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/index.js'
 import { Laptop } from './laptop.js'
@@ -36,7 +36,7 @@ for (const managers of [undefined, 1]) {
   })
 }
 
-t.test('a leader that stops says so to its own app before another one leads', async (t) => {
+t.test('a stopping leader notifies its app before another leader is elected', async (t) => {
   const first = await createPeer({ timing: quick })
   const second = await createPeer({ timing: quick, join: await first.invite('manager') })
   t.teardown(() => second.stop())

@@ -1,17 +1,17 @@
 import type { Clock } from '../../lib/base/clock.js'
 import { systemClock } from '../../lib/peer/machine/system-world.js'
 
-/** This machine's clock, but it can be set ahead: as after a night, for who only looks at the time. Timers keep their pace. */
+/** The system clock with an adjustable offset. Timers are unaffected. */
 export class JumpingClock implements Clock {
   #aheadMs = 0
   #passedMs = 0
 
-  /** Of the wall clock alone. */
+  /** Advances only the wall clock. */
   jump(byMs: number): void {
     this.#aheadMs += byMs
   }
 
-  /** Of both. */
+  /** Advances both the wall clock and the monotonic clock. */
   pass(byMs: number): void {
     this.#aheadMs += byMs
     this.#passedMs += byMs

@@ -1,4 +1,4 @@
-/** The keys of datagrams are rotated through raft under a cluster that runs, while some of it hears nothing. */
+/** Datagram keys are rotated through Raft in a running cluster, while some nodes are cut off. */
 import t from 'tap'
 import { readTrustNews } from '../../lib/api/join.js'
 import { seededRandom } from '../../lib/base/random.js'
@@ -55,51 +55,48 @@ function watchStates(t: Teardown, peer: Peer): string[] {
   return states
 }
 
-t.test(
-  'a worker that hears no manager while the keys are rotated twice is missed by nobody, and has the keys when it does',
-  async (t) => {
-    const first = await fieldPeer(t, { name: 'm1' })
-    const join = await first.peer.invite('worker')
-    const neighbour = await fieldPeer(t, { name: 'w1', join })
-    const away = await fieldPeer(t, { name: 'w2', join })
-    const all = [first, neighbour, away].map(({ peer }) => peer)
-    const [manager, other, cut] = all as [Peer, Peer, Peer]
-    await eventually('three members with one key', async () => all.every((peer) => members(peer) === 3 && key(peer) === 0))
-    const states = watchStates(t, manager)
+t.test('a worker cut off from managers for two key rotations stays alive, and gets the keys on reconnecting', async (t) => {
+  const first = await fieldPeer(t, { name: 'm1' })
+  const join = await first.peer.invite('worker')
+  const neighbour = await fieldPeer(t, { name: 'w1', join })
+  const away = await fieldPeer(t, { name: 'w2', join })
+  const all = [first, neighbour, away].map(({ peer }) => peer)
+  const [manager, other, cut] = all as [Peer, Peer, Peer]
+  await eventually('three members with one key', async () => all.every((peer) => members(peer) === 3 && key(peer) === 0))
+  const states = watchStates(t, manager)
 
-    const rotate = async (to: number, who: readonly Peer[]): Promise<void> => {
-      first.clock.jump(rotationPeriodMs)
-      // Any word on the cluster's record makes the leader look at the time, as it does every minute.
-      await manager.tokens.rotate('worker')
-      await eventually(`key ${to}`, async () => who.every((peer) => key(peer) === to))
-    }
-    await rotate(1, all)
-    for (const name of [manager.id, manager.address]) away.faults.set(name, 'silent')
-    await rotate(2, [manager, other])
-    await rotate(3, [manager, other])
-    t.equal(key(cut), 1)
-    const before = dropped(other)
-    await eventually('its packets are dropped where the keys are newer, and counted', async () => dropped(other) > before + 2)
-    t.same(
-      [members(manager), members(other), members(cut)],
-      [3, 3, 3],
-      'over its links it is heard, and nobody takes it for dead',
-    )
+  const rotate = async (to: number, who: readonly Peer[]): Promise<void> => {
+    first.clock.jump(rotationPeriodMs)
+    // Any change to the cluster record triggers the leader's rotation check, which otherwise runs every minute.
+    await manager.tokens.rotate('worker')
+    await eventually(`key ${to}`, async () => who.every((peer) => key(peer) === to))
+  }
+  await rotate(1, all)
+  for (const name of [manager.id, manager.address]) away.faults.set(name, 'silent')
+  await rotate(2, [manager, other])
+  await rotate(3, [manager, other])
+  t.equal(key(cut), 1)
+  const before = dropped(other)
+  await eventually('its packets are dropped where the keys are newer, and counted', async () => dropped(other) > before + 2)
+  t.same(
+    [members(manager), members(other), members(cut)],
+    [3, 3, 3],
+    'the worker stays reachable over links and is not declared dead',
+  )
 
-    for (const name of [manager.id, manager.address]) away.faults.heal(name)
-    await eventually('it has the keys', async () => key(cut) === 3)
-    const [heard, lost] = [received(cut), dropped(other)]
-    await eventually('datagrams pass again', async () => received(cut) > heard + 2)
-    t.equal(dropped(other), lost, 'and none of its packets is dropped any more')
-    await eventually('all are ready', async () => (await manager.nodes.list()).items.every(({ state }) => state === 'ready'))
-    t.notOk(
-      states.some((state) => state.endsWith(' down')),
-      states.join(', '),
-    )
-  },
-)
+  for (const name of [manager.id, manager.address]) away.faults.heal(name)
+  await eventually('it has the keys', async () => key(cut) === 3)
+  const [heard, lost] = [received(cut), dropped(other)]
+  await eventually('datagrams pass again', async () => received(cut) > heard + 2)
+  t.equal(dropped(other), lost, 'and none of its packets is dropped any more')
+  await eventually('all are ready', async () => (await manager.nodes.list()).items.every(({ state }) => state === 'ready'))
+  t.notOk(
+    states.some((state) => state.endsWith(' down')),
+    states.join(', '),
+  )
+})
 
-t.test('whoever leads next goes on with the same keys, and rotates them in its turn', async (t) => {
+t.test('the next leader keeps the same keys and continues to rotate them', async (t) => {
   const founder = await fieldPeer(t, { name: 'm1' })
   const join = await founder.peer.invite('manager')
   const rest = [await fieldPeer(t, { name: 'm2', join }), await fieldPeer(t, { name: 'm3', join })]
@@ -116,7 +113,7 @@ t.test('whoever leads next goes on with the same keys, and rotates them in its t
   await eventually('the third key', async () => rest.every(({ peer }) => key(peer) === 2))
 })
 
-/** What somebody who took a node over has: its certificate, and the keys as the managers told them. */
+/** A compromised node: its certificate, and the datagram keys it received from the managers. */
 async function stolenNode(t: Teardown, joinString: string) {
   const { token, addresses } = parseJoinString(joinString)
   const node = 'stolennode00'
@@ -146,16 +143,16 @@ async function stolenNode(t: Teardown, joinString: string) {
   credentials.replace({ own: { certificate: answer.certificate, keys }, trust: answer.trust })
   const knows: { ring: Keyring | undefined } = { ring: undefined }
   const link = await pool.dial(addresses[0] as string)
-  const news = (async () => {
+  const updates = (async () => {
     for await (const each of link.stream('join.trust', null)) knows.ring = readTrustNews(each).keyring ?? knows.ring
   })()
-  // It ends with the link, when the node is removed.
-  news.catch(() => undefined)
+  // The stream ends with the link when the node is removed.
+  updates.catch(() => undefined)
   const ring = await eventually('its keys', async () => knows.ring)
   return { node, cluster: answer.trust.cluster, ring, latest: () => knows.ring, over: link.ended }
 }
 
-t.test('the keys a removed node had open nothing any more, whomever it claims to be', async (t) => {
+t.test('the keys of a removed node are refused under any sender id', async (t) => {
   const first = await fieldPeer(t, { name: 'm1' })
   const join = await first.peer.invite('worker')
   const worker = await fieldPeer(t, { name: 'w1', join })
@@ -165,7 +162,10 @@ t.test('the keys a removed node had open nothing any more, whomever it claims to
   const states = watchStates(t, manager)
   const stolen = await stolenNode(t, join)
 
-  /** Sends nonsense under each of its keys, as itself and as somebody else: what is opened is counted as nonsense, what is not as of an unknown key. */
+  /**
+   * Sends junk under each old key, as this node and as another. The receiver counts a packet as malformed if the key works, and
+   * as having an unknown key otherwise.
+   */
   let epoch = Date.now() * 2
   const sendUnderEach = async (): Promise<number> => {
     const ring = stolen.ring
@@ -175,7 +175,7 @@ t.test('the keys a removed node had open nothing any more, whomever it claims to
         const sealing = { node, cluster: stolen.cluster, epoch: epoch++, keyring: () => ({ ...ring, primary }) }
         await using lane = new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), sealing)
         lane.send(worker.peer.address, Uint8Array.of(0xff))
-        await new Promise((resolve) => setImmediate(resolve)) // it has left before the socket closes
+        await new Promise((resolve) => setImmediate(resolve)) // let the packet leave before the socket closes
       }
     }
     return 2 * keys.length
@@ -192,10 +192,10 @@ t.test('the keys a removed node had open nothing any more, whomever it claims to
     first.clock.jump(removalPeriodMs)
     await manager.tokens.rotate('worker')
   }
-  t.equal(stolen.latest(), stolen.ring, 'it was told of none of them')
+  t.equal(stolen.latest(), stolen.ring, 'the removed node received no new key')
   const before = dropped(worker.peer)
   await sendUnderEach()
-  await eventually('every one is of an unknown key', async () => dropped(worker.peer) === before + sent)
+  await eventually('every packet is dropped for its unknown key', async () => dropped(worker.peer) === before + sent)
   t.equal(nonsense(), sent, 'and none was opened')
   t.equal(key(manager), 3, 'with that the keys are clean: the next rotation is half a day away')
   t.notOk(

@@ -9,7 +9,7 @@ t.test('every acknowledged write is there after SIGKILL of all five processes at
   const fleet = await Fleet.open('remove')
   t.teardown(() => fleet.stop())
   const { cluster } = await foundCluster(fleet, () => undefined)
-  // Writers go on until the lights go out: some writes are under way when every process dies.
+  // Writers run until the kill, so that some writes are in flight when the processes die.
   const acknowledged: string[] = []
   let stopped = false
   const write = async (writer: number): Promise<void> => {

@@ -22,7 +22,7 @@ t.test('keys of many MiB are listed whole and in order, over a link as well, whi
   t.same(none, [])
 })
 
-t.test('a key is deleted only at the version that its caller saw, and a watch tells its value and date', async (t) => {
+t.test('a conditional delete needs the current version, and a watch reports the value and date', async (t) => {
   const { kv, watch } = await startPeer(t, { name: 'm1' })
   const seen = await kv.put('lock', 'mine')
   const changes = watch({ kinds: ['kv'], since: seen })[Symbol.asyncIterator]()

@@ -23,7 +23,7 @@ export class Laptop {
     this.words = words
   }
 
-  /** @param options with `dir: undefined` it keeps nothing; without it, it has a directory of its own */
+  /** @param options `dir: undefined` runs in memory. If `dir` is omitted, the peer gets a fresh directory. */
   static async start(t: Teardown, options: Omit<PeerOptions, 'dir'> & { readonly dir?: string | undefined }): Promise<Laptop> {
     const child = spawn(
       process.execPath,

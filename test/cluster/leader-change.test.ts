@@ -5,10 +5,10 @@ import { inlineDriver, type Node, type Peer } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 const workersTotal = 6
-/** Elections soon, and not so soon that a busy machine makes more of them. */
+/** Fast elections, but slow enough to avoid spurious ones on a busy machine. */
 const timing = { tickMs: 50, electionTicks: 10 }
 
-/** A manager that can be killed: a process of its own, whose first words are the two join strings. */
+/** A manager in a child process, so that it can be killed. Its first output is the two join strings. */
 const founder = `
 const { createPeer } = await import(process.argv[1])
 const peer = await createPeer({ dir: process.argv[2], availability: 'drain', timing: JSON.parse(process.argv[3]) })
@@ -16,7 +16,7 @@ process.send([await peer.invite('manager'), await peer.invite('worker')])
 process.once('disconnect', () => process.exit())
 `
 
-t.test('the leader is killed: no worker is down for it, and no task starts anew', { timeout: 180_000 }, async (t) => {
+t.test('killing the leader marks no worker down and restarts no task', { timeout: 180_000 }, async (t) => {
   const index = new URL('../../lib/index.js', import.meta.url).href
   const args = ['--input-type=module', '-e', founder, index, freshDir(t), JSON.stringify(timing)]
   const first = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })

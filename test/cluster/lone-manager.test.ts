@@ -3,7 +3,7 @@ import t from 'tap'
 import { createPeer } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
-/** An election timeout of 100 s and more: what comes back within the test did not wait for one. */
+/** The election timeout is at least 100 s, so a manager that waited for it would fail the test. */
 const slowElections = { tickMs: 1_000, electionTicks: 100 }
 
 t.test('a lone manager comes back and writes without an election timeout', { timeout: 60_000 }, async (t) => {
@@ -17,7 +17,7 @@ t.test('a lone manager comes back and writes without an election timeout', { tim
   await again.kv.put('a', '2')
 })
 
-t.test('so does one whose other managers have left, although its log names them', { timeout: 60_000 }, async (t) => {
+t.test('a manager left alone by the others restarts without an election timeout', { timeout: 60_000 }, async (t) => {
   const dir = freshDir(t)
   const first = await createPeer({ dir })
   const second = await startPeer(t, { dir: freshDir(t), join: await first.invite('manager') })

@@ -1,22 +1,21 @@
 /**
- * Cuts that outlast every patience, on real links of one process. For the peers time passes six times as fast: a split of two minutes of
- * theirs takes 20 s of ours. All patiences stand in their usual proportion: heartbeats of 1 s, a grace of 3, a pause tolerance of 30,
- * and 60 for which the brake holds.
+ * Partitions that outlast every timeout, over real links in one process. The peers' clocks run six times faster, so two minutes
+ * take 20 s. Timeouts keep their defaults: heartbeat 1 s, grace 3 s, pause tolerance 30 s, brake 60 s.
  */
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
 import { everybody } from '../../lib/overlay/transport/index.js'
 import { HurriedClock } from './hurried-clock.js'
-import { areReady, attempts, deployWeb, found, leaderOf, membersOf, type Place, type PlaceWishes, split } from './places.js'
+import { areReady, attempts, deployWeb, found, leaderOf, membersOf, type Place, type PlaceOptions, split } from './places.js'
 import { eventually } from './support.js'
 
 const hurry = 6
 const pauseToleranceMs = 30_000
 
 /** Elections of two to four hurried seconds: a machine that is busy with other tests must not look like a dead leader. */
-const hurried = (clock: HurriedClock): PlaceWishes => ({ clock, options: { timing: { tickMs: 100, electionTicks: 20 } } })
+const hurried = (clock: HurriedClock): PlaceOptions => ({ clock, options: { timing: { tickMs: 100, electionTicks: 20 } } })
 
-/** What each of them says of its node's state, by name. */
+/** The state and message that `peer` has on record for each of these nodes. */
 async function said(peer: Peer, of: readonly Place[]): Promise<readonly string[]> {
   const { items } = await peer.nodes.list()
   return of.map(({ name }) => {
@@ -29,7 +28,7 @@ const areHeld = async (peer: Peer, silent: readonly Place[]): Promise<boolean> =
   (await said(peer, silent)).every((words) => words.startsWith('degraded: silent together with many others'))
 
 const executing = (places: readonly Place[]): readonly string[] => places.flatMap((place) => [...place.executing]).sort()
-/** Of tasks, by id: `<service>.<slot>`. */
+/** Maps task ids to `<service>.<slot>`. */
 const slotsOf = (tasks: readonly string[]): readonly string[] => tasks.map((id) => id.replace(/\.[0-9]+$/, '')).sort()
 const begun = (places: readonly Place[]): readonly string[] => places.flatMap((place) => place.begun).sort()
 
@@ -46,14 +45,14 @@ t.test(
     const begunBefore = begun(town.places)
     const silent = town.workers.slice(0, 3)
     t.ok(executing(silent).length > 0, 'there are tasks to be moved')
-    // One alone would be given up by then, at the latest.
+    // A single silent node would be declared down by this time.
     const pastPatienceMs = pauseToleranceMs + 3_000
 
     const aloneUntilMs = clock.now() + pastPatienceMs
     for (const { faults } of silent) faults.set(everybody, 'silent')
     await eventually('they are held', () => areHeld(old.peer, silent))
     await passed(aloneUntilMs)
-    t.ok(await areHeld(old.peer, silent), 'past every patience with one alone')
+    t.ok(await areHeld(old.peer, silent), 'still held after the timeout for a single node')
     t.same(await attempts(old.peer), before)
 
     old.faults.set(everybody, 'silent')
@@ -62,12 +61,12 @@ t.test(
     old.faults.heal(everybody)
     await eventually('the old leader follows', async () => old.peer.status().leader === next.peer.id)
     await passed(nextAloneUntilMs)
-    t.ok(await areHeld(next.peer, silent), 'past the patience of the next leader too')
+    t.ok(await areHeld(next.peer, silent), 'still held after the next leader’s timeout')
     t.same(await attempts(next.peer), before)
 
     for (const { faults } of silent) faults.heal(everybody)
     await eventually('all are ready', () => areReady(next.peer, 7))
-    await eventually('all are members to all', async () => town.places.every((place) => membersOf(place) === 7))
+    await eventually('every node sees all members', async () => town.places.every((place) => membersOf(place) === 7))
     t.same(await attempts(next.peer), before, 'the same attempts, and no other')
     t.same(begun(town.places), begunBefore, 'no function was begun again')
     t.same(executing(town.places), before.running, 'and none was stopped')
@@ -75,7 +74,7 @@ t.test(
 )
 
 t.test(
-  'a cluster that was split in two for longer than anything can last is one again, with one execution for each slot',
+  'a cluster partitioned for longer than every timeout reunites with one running task per slot',
   { timeout: 180_000 },
   async (t) => {
     // The split lasts some 70 s of the peers: past the grace (3 s), the pause tolerance (30 s), the brake (60 s after the grace, since
@@ -87,7 +86,7 @@ t.test(
     const away = [follower, ...awayWorkers]
     const home = town.places.filter((place) => !away.includes(place))
     const [keeper] = awayWorkers
-    // What can run in one place alone is wanted there still, however long that is away.
+    // A task that can only run on one node stays assigned there, however long the node is away.
     await leader.peer.services.create({
       name: 'rooted',
       mode: { replicas: 1 },
@@ -107,8 +106,8 @@ t.test(
     await eventually('the others are given up', async () =>
       (await said(leader.peer, away)).every((words) => words.startsWith('down')),
     )
-    // Until records say so too: of two attempts the one that got further by them stays.
-    await eventually('all that can is done at home, and nothing else wished', async () => {
+    // Wait for the records too, because they decide which of two attempts in a slot is kept.
+    await eventually('the majority side runs all movable tasks, and the records agree', async () => {
       const { running } = await attempts(leader.peer)
       return running.length === 14 && running.join() === executing(home).join()
     })
@@ -122,8 +121,8 @@ t.test(
 
     heal()
     await eventually('all are ready', () => areReady(leader.peer, 7))
-    await eventually('all are members to all', async () => town.places.every((place) => membersOf(place) === 7))
-    await eventually('of each slot one is executed', async () => executing(town.places).length === slots.length)
+    await eventually('every node sees all members', async () => town.places.every((place) => membersOf(place) === 7))
+    await eventually('each slot has one running task', async () => executing(town.places).length === slots.length)
     await eventually('managers follow one leader', async () => {
       const views = town.managers.map(({ peer }) => peer.status())
       return new Set(views.map(({ leader: id, term }) => `${id} ${term}`)).size === 1 && views[0]?.leader !== undefined

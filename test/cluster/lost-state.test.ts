@@ -5,7 +5,7 @@ import { createPeer, type Peer } from '../../lib/index.js'
 import { eventually, freshDir, patienceMs, quick, startPeer, type Teardown } from './support.js'
 
 interface Three {
-  /** Leads. */
+  /** The leader. */
   readonly m1: Peer
   readonly dir: string
   readonly invitation: string
@@ -63,7 +63,7 @@ t.test(
     await again.stop()
     const { commitIndex } = m1.status()
     const outcome = await third(copy).then(
-      (peer) => peer.ended, // it may have been taken for usable before the leader spoke to it
+      (peer) => peer.ended, // the start may succeed before the leader makes contact
       (error: unknown) => error,
     )
     t.match(outcome, { code: 'ERR_SKEIN_CORRUPT', message: /acknowledged entry \d+, and its log ends at \d+/ })
@@ -130,7 +130,7 @@ t.test(
       await cp(dir, copy, { recursive: true })
       const original = await startPeer(t, { dir })
       const outcome = await createPeer({ dir: copy, timing: quick, signal: AbortSignal.timeout(patienceMs) }).then(
-        (peer) => peer.ended, // a manager may have been taken for usable before the others refused it
+        (peer) => peer.ended, // a manager's start may succeed before the others refuse it
         (error: unknown) => error,
       )
       t.match(outcome, { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: original.id } }, role)

@@ -9,7 +9,7 @@ import { eventually, freshDir, quick, startPeer } from './support.js'
 
 t.setTimeout(240_000)
 
-/** An address at which nobody answers: what a peer behind address translation may believe to have. */
+/** An address that refuses connections, like the private address of a peer behind NAT. */
 async function refusingAddress(): Promise<string> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -26,39 +26,36 @@ async function taskOn(asked: Peer, node: string): Promise<string> {
   return task.id
 }
 
-t.test(
-  'a worker that can only dial out runs tasks, is asked for their lines by any manager, and is not taken for dead',
-  async (t) => {
-    const first = await startPeer(t, { name: 'm1', availability: 'drain' })
-    const second = await startPeer(t, { name: 'm2', availability: 'drain', join: await first.invite('manager') })
-    const advertise = await refusingAddress()
-    const worker = await startPeer(t, { name: 'w1', advertise, join: await first.invite('worker') })
-    t.equal(worker.address, advertise)
-    await first.services.create({
-      name: 'talk',
-      mode: { replicas: 1 },
-      task: { driver: 'process', command: ['sh', '-c', 'echo hello from inside; exec sleep 600'] },
+t.test('a dial-out-only worker runs tasks, serves logs through any manager, and is not declared dead', async (t) => {
+  const first = await startPeer(t, { name: 'm1', availability: 'drain' })
+  const second = await startPeer(t, { name: 'm2', availability: 'drain', join: await first.invite('manager') })
+  const advertise = await refusingAddress()
+  const worker = await startPeer(t, { name: 'w1', advertise, join: await first.invite('worker') })
+  t.equal(worker.address, advertise)
+  await first.services.create({
+    name: 'talk',
+    mode: { replicas: 1 },
+    task: { driver: 'process', command: ['sh', '-c', 'echo hello from inside; exec sleep 600'] },
+  })
+  const task = await taskOn(first, worker.id)
+  for (const manager of [first, second]) {
+    await eventually(`${manager.name} has its lines`, async () => {
+      for await (const { text } of manager.services.logs('talk', {})) if (text.includes('hello from inside')) return true
+      return false
     })
-    const task = await taskOn(first, worker.id)
-    for (const manager of [first, second]) {
-      await eventually(`${manager.name} has its lines`, async () => {
-        for await (const { text } of manager.services.logs('talk', {})) if (text.includes('hello from inside')) return true
-        return false
-      })
-    }
-    // Longer than a probe, a suspicion and a look at its port take together.
-    const states = new Set<string>()
-    const endMs = performance.now() + 15_000
-    while (performance.now() < endMs) {
-      states.add((await first.nodes.get('w1')).state)
-      await new Promise((resolve) => setTimeout(resolve, 100))
-    }
-    t.strictSame([...states], ['ready'])
-    t.equal(await taskOn(first, worker.id), task, 'nothing was restarted')
-  },
-)
+  }
+  // Longer than a probe, a suspicion and a port check combined.
+  const states = new Set<string>()
+  const endMs = performance.now() + 15_000
+  while (performance.now() < endMs) {
+    states.add((await first.nodes.get('w1')).state)
+    await new Promise((resolve) => setTimeout(resolve, 100))
+  }
+  t.strictSame([...states], ['ready'])
+  t.equal(await taskOn(first, worker.id), task, 'nothing was restarted')
+})
 
-t.test('it follows the leadership: its session goes to the next leader, and its task stays', async (t) => {
+t.test('a dial-out-only worker moves its session to the next leader and keeps its task', async (t) => {
   const first = await startPeer(t, { name: 'm1', availability: 'drain' })
   const others = await Promise.all(
     ['m2', 'm3'].map(async (name) => startPeer(t, { name, availability: 'drain', join: await first.invite('manager') })),
@@ -85,7 +82,7 @@ function ports(): number {
   return process.getActiveResourcesInfo().filter((kind) => /^(TCPServerWrap|UDPWrap)$/i.test(kind)).length
 }
 
-t.test('a worker that listens nowhere opens no port, runs tasks, tells their lines, and comes back the same way', async (t) => {
+t.test('a worker that does not listen opens no port, runs tasks, serves logs, and restarts the same way', async (t) => {
   const first = await startPeer(t, { name: 'm1', availability: 'drain' })
   const second = await startPeer(t, { name: 'm2', availability: 'drain', join: await first.invite('manager') })
   const dir = freshDir(t)
@@ -118,7 +115,7 @@ t.test('a worker that listens nowhere opens no port, runs tasks, tells their lin
   await taskOn(first, worker.id)
 })
 
-t.test('a process that listens nowhere and is killed is missed within seconds', async (t) => {
+t.test('a killed worker that does not listen is detected within seconds', async (t) => {
   const first = await startPeer(t, { name: 'm1' })
   const join = await first.invite('worker')
   await Promise.all(['w1', 'w2'].map((name) => startPeer(t, { name, join })))
@@ -129,7 +126,7 @@ t.test('a process that listens nowhere and is killed is missed within seconds', 
 })
 
 t.test(
-  'a manager that would listen nowhere is refused, whether it founds, joins or comes back; so is an address for it',
+  'a manager that does not listen is refused on founding, joining and restart, as is an address without a listener',
   async (t) => {
     const first = await startPeer(t, {})
     const dir = freshDir(t)

@@ -1,4 +1,4 @@
-/** What networks and clocks do to running clusters, on real links of one process: nothing is restarted that need not be. */
+/** Network and clock faults over real links in one process must not cause needless task restarts. */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'
@@ -31,7 +31,7 @@ t.test(
     await eventually('its record says where it is', async () =>
       (await leader.peer.nodes.list()).items.some(({ name, address }) => name === moved.name && address === moved.peer.address),
     )
-    // Now it is needed: without it two of three would be missing.
+    // Stop another manager, so that the quorum depends on the one that moved.
     await other.stop()
     await eventually('a write is taken by the two that are left', async () => {
       await leader.peer.kv.put('after', 'the move', { deadlineMs: 2_000 })
@@ -69,7 +69,7 @@ t.test(
   },
 )
 
-t.test('after a rolling restart of all nodes everybody knows the same', { timeout: 180_000 }, async (t) => {
+t.test('all nodes agree after a rolling restart', { timeout: 180_000 }, async (t) => {
   const town = await found(t, 3, 2)
   await deployWeb((await leaderOf(town)).peer, 5)
   for (const [at, place] of town.places.entries()) {
@@ -92,10 +92,10 @@ t.test('after a rolling restart of all nodes everybody knows the same', { timeou
     peer.nodes
       .list()
       .then(({ items }) => JSON.stringify(items.map(({ id, address, state, role }) => [id, address, state, role]).sort()))
-  t.equal(new Set(await Promise.all(town.places.map(({ peer }) => rows(peer)))).size, 1, 'and tells the same of every node')
+  t.equal(new Set(await Promise.all(town.places.map(({ peer }) => rows(peer)))).size, 1, 'all peers report the same node records')
 })
 
-t.test('a worker that hears nobody, is heard by nobody, or both, for 4 s keeps its tasks', { timeout: 180_000 }, async (t) => {
+t.test('a worker keeps its tasks through a 4 s cut in either or both directions', { timeout: 180_000 }, async (t) => {
   const town = await found(t, 3, 2)
   const { peer } = await leaderOf(town)
   await deployWeb(peer, 5)

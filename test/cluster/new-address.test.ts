@@ -26,7 +26,7 @@ t.test(
     const { invite } = await machines.startFirst(first)
     for (const machine of others) await machines.startFirst(machine, invite)
 
-    /** As a command on that machine would ask. */
+    /** Connect as the CLI on that machine would. */
     const ask = async (machine: (typeof others)[number]) => {
       const { url } = JSON.parse(await readFile(join(machine.dir, 'control.json'), 'utf8')) as { url: string }
       return await connect(url)

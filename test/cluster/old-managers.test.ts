@@ -40,7 +40,7 @@ t.test(
     await upgraded.end('SIGTERM')
     const copy = yard.spawn('first', 'old-copy')
     while (!/start it with the release that the other managers run/.test(copy.words())) await once(copy.child.stderr, 'data')
-    t.pass('an old copy of a directory hears it from the other managers')
+    t.pass('the other managers refuse an old copy of the directory')
   },
 )
 

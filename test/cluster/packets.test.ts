@@ -1,4 +1,4 @@
-/** Whole peers, each a process in a network namespace of its own, where packets are lost for real: what TCP makes of that is part of it. */
+/** Whole peers in separate network namespaces with real packet loss, which includes TCP's retransmission behaviour. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -68,13 +68,13 @@ t.test('peers whose packets are lost', { skip: whyNoNamespaces() ?? whyNoPacketF
   for (const datagrams of ['pass', 'drop'] as const) {
     await t.test(`four seconds without one worker move nothing; datagrams ${datagrams}`, async (t) => {
       await Promise.all([0, ...workers].map((peer) => filterPackets(network, peer, { datagrams })))
-      // The fourth time just within the cut, and then not for four seconds: what TCP does alone takes longest.
+      // Worst case for TCP: the fourth retransmission falls just inside the cut, and the next comes four seconds later.
       await Promise.all([0, ...workers].map((peer) => resendAfter(network, peer, 250)))
       if (datagrams === 'drop') await wait(10_000) // until probes go over links
       await network.cut?.(isAlone)
       await wait(4_000)
       await network.cut?.([])
-      // Longer than any verdict on that silence takes.
+      // Wait long enough for any down verdict caused by the cut.
       await wait(8_000)
       t.same(await running(client), tasks)
     })

@@ -113,7 +113,7 @@ t.test('a planned stop of the leader hands over, and the rest goes on', { timeou
   const join = await first.invite('manager')
   const [second, third] = await Promise.all([startPeer(t, { name: 'm2', join }), startPeer(t, { name: 'm3', join })])
   await eventually('three voters', async () => (await first.clusterStatus()).quorum.voters === 3)
-  // Through several checks of the quorum, each of which clears what raft remembers of its followers: no write is refused.
+  // No write may be refused across several CheckQuorum rounds, each of which resets the followers' activity flags.
   const untilMs = performance.now() + 5 * quick.tickMs * quick.electionTicks
   while (performance.now() < untilMs) await first.kv.put('a', '1')
   const client = await connect(`${join.replace(/@.*/, '@')}${second.address},${third.address}`)
@@ -143,7 +143,7 @@ t.test('without a quorum reads are marked stale and writes are refused by name',
   t.equal(list.items.length, 3)
 })
 
-t.test('who may not join is told why', { timeout: 180_000 }, async (t) => {
+t.test('a refused join reports the reason', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const other = await startPeer(t, { name: 'x1' })
   const join = await peer.invite('worker')
@@ -244,7 +244,7 @@ t.test('a worker whose managers have all moved finds them where its join string 
   const { id } = worker
   await worker.stop()
   await before.stop()
-  // Somebody else is where it was.
+  // Occupy the manager's old port.
   const { host, port } = new URL(`http://${before.address}`)
   const squatter = createServer().listen(Number(port), host.split(':')[0])
   await once(squatter, 'listening')

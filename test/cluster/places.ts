@@ -1,4 +1,4 @@
-/** Clusters on real links of one process, whose nodes can be cut off from each other: what tests of faulty networks stand on. */
+/** Fixtures for network fault tests: clusters in one process, over real links that can be cut. */
 import type { Clock } from '../../lib/base/clock.js'
 import type { InlineContext } from '../../lib/drivers/index.js'
 import { inlineDriver, type Peer, type PeerOptions } from '../../lib/index.js'
@@ -9,8 +9,8 @@ import { createPeerOver } from '../../lib/peer/index.js'
 import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, freshDir, quick, type Teardown } from './support.js'
 
-export interface PlaceWishes {
-  /** Which its peer goes by. Default: this machine's. */
+export interface PlaceOptions {
+  /** The peer's clock. Default: the system clock. */
   readonly clock?: Clock
   /** What the peer is started with each time. */
   readonly options?: PeerOptions
@@ -22,14 +22,14 @@ export class Place {
   readonly name: string
   /** Tasks whose function runs here now, by id. */
   readonly executing = new Set<string>()
-  /** Every task whose function was ever begun here, as often as it was. */
+  /** One task id for each time a task function was started here. */
   readonly begun: string[] = []
   readonly #dir: string
   readonly #clock: Clock
   readonly #options: PeerOptions
   #peer: Peer | undefined
 
-  constructor(name: string, dir: string, { clock = systemClock, options = {} }: PlaceWishes = {}) {
+  constructor(name: string, dir: string, { clock = systemClock, options = {} }: PlaceOptions = {}) {
     this.name = name
     this.#dir = dir
     this.#clock = clock
@@ -74,9 +74,14 @@ export interface Town {
   readonly places: readonly Place[]
 }
 
-export async function found(t: Teardown, managerCount: number, workerCount: number, wishes: PlaceWishes = {}): Promise<Town> {
+export async function found(
+  t: Teardown,
+  managerCount: number,
+  workerCount: number,
+  placeOptions: PlaceOptions = {},
+): Promise<Town> {
   const placesOf = (kind: string, count: number): Place[] =>
-    Array.from({ length: count }, (_each, at) => new Place(`${kind}${at + 1}`, freshDir(t), wishes))
+    Array.from({ length: count }, (_each, at) => new Place(`${kind}${at + 1}`, freshDir(t), placeOptions))
   const [managers, workers] = [placesOf('m', managerCount), placesOf('w', workerCount)]
   const places = [...managers, ...workers]
   t.teardown(() => Promise.all(places.map((place) => place.stop())))
@@ -93,7 +98,7 @@ export async function found(t: Teardown, managerCount: number, workerCount: numb
   return { managers, workers, places }
 }
 
-/** Nothing passes between these and those, whatever the lane, and nobody is told; the returned function ends that. */
+/** Silently blocks links and datagrams between the two groups. Returns a function that heals the partition. */
 export function split(these: readonly Place[], those: readonly Place[]): () => void {
   const namesOf = (places: readonly Place[]): readonly string[] => places.flatMap(({ peer }) => [peer.id, peer.address])
   const sides = [

@@ -53,7 +53,7 @@ export class ReleaseYard {
     return join(this.dir, name)
   }
 
-  /** Resolves when the peer is usable. @throws what it said on stderr, when it ended instead */
+  /** Resolves when the peer is ready. @throws with the peer's stderr if it exits first */
   async start(release: Release, name: string, ...flags: readonly string[]): Promise<ReleasePeer> {
     const { child, words } = this.spawn(release, name, ...flags)
     const ended = once(child, 'exit')
@@ -67,7 +67,7 @@ export class ReleaseYard {
     return { name, release, ready: JSON.parse(String(first[0])) as Ready, words, end }
   }
 
-  /** Without waiting for anything. */
+  /** Starts the process without waiting for it to be ready. */
   spawn(release: Release, name: string, ...flags: readonly string[]) {
     const args = [this.cli(release), 'up', '--dir', this.peerDir(name), '--name', name, '--format', 'json', ...flags]
     const child = spawn(process.execPath, args, { cwd: this.dir, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -93,7 +93,7 @@ export interface Writer {
   readonly acknowledged: readonly string[]
   readonly longestGapMs: () => number
   stop(): Promise<void>
-  /** Of the acknowledged keys those that the cluster does not have. */
+  /** The acknowledged keys that the cluster does not have. */
   missing(): Promise<readonly string[]>
 }
 

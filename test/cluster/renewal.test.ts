@@ -1,4 +1,4 @@
-/** Certificates of a running cluster come of age: its calendar goes on, while its timers and links live in the present. */
+/** Ages the certificates of a running cluster by advancing the wall clock, while timers and links run in real time. */
 import { X509Certificate } from 'node:crypto'
 import t from 'tap'
 import type { Peer, PeerOptions } from '../../lib/index.js'
@@ -10,10 +10,10 @@ import { JumpingClock } from './jumping-clock.js'
 import { eventually, freshDir, quick } from './support.js'
 
 const dayMs = 86_400_000
-/** Who waits for longer than this looks at the calendar when the wait is over. */
+/** Timers longer than this are assumed to wait for a wall-clock time. */
 const longMs = 10 * 60_000
 
-/** A calendar that can be turned: who waits for its hour is woken then, and who waits for seconds is not. */
+/** A wall clock that can be advanced. Advancing it fires long timers and leaves short timers alone. */
 class Calendar extends JumpingClock {
   readonly #waits = new Set<() => void>()
 
@@ -31,7 +31,7 @@ class Calendar extends JumpingClock {
   }
 }
 
-/** WebSocket, and which connections that were dialled are open. */
+/** A WebSocket transport that tracks its open outbound connections. */
 class Watched implements Transport {
   readonly open = new Set<Connection>()
   readonly #inner = new WsTransport({ clock: systemClock })
@@ -55,7 +55,7 @@ class Watched implements Transport {
   }
 }
 
-/** Resolves once what is open has been the same for two seconds. */
+/** Resolves once the set of open connections has been stable for two seconds. */
 async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
   let last = new Set<Connection>()
   let sinceMs = performance.now()
@@ -71,7 +71,7 @@ async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
 }
 
 t.test(
-  'certificates are renewed between half and four fifths of their life: no link ends for it, and nobody is missed',
+  'certificates are renewed between 50 and 80 % of their lifetime without losing a link or a node',
   { timeout: 180_000 },
   async (t) => {
     const calendar = new Calendar()
@@ -110,20 +110,20 @@ t.test(
     t.ok(links.size >= 5, `${links.size} links`)
     t.same(await serials(), before, 'none before half of the life is over')
 
-    calendar.turn(29 * dayMs) // past four fifths, for whichever moment chance had drawn
+    calendar.turn(29 * dayMs) // past the end of the renewal window
     await eventually('everybody has another one', async () => {
       const now = await serials()
       return now.every((serial, at) => serial !== before[at])
     })
     for (const { validTo } of await certificates()) t.ok(Date.parse(validTo) > calendar.wallMs() + 89 * dayMs, 'of a whole life')
     await settled(transport)
-    t.equal([...links].filter((link) => !transport.open.has(link)).length, 0, 'every link there was is there')
+    t.equal([...links].filter((link) => !transport.open.has(link)).length, 0, 'all links are still open')
     t.equal((await first.clusterStatus()).term, term, 'the same leader')
     over.abort()
     await watching
     t.same(new Set(states.filter((state) => state !== 'ready')), new Set(), 'nobody was missed')
 
-    // The first ones are over by now: what is shown is what was renewed.
+    // The original certificates expire now, so only renewed ones can work.
     calendar.turn(20 * dayMs)
     const late = await start({ name: 'w3', join: asWorker })
     await late.kv.put('still', 'one cluster')
@@ -132,7 +132,7 @@ t.test(
 )
 
 t.test(
-  'a cluster that was off until every certificate had ended is there again when its managers are started',
+  'a cluster that was off until all certificates expired recovers when its managers start',
   { timeout: 180_000 },
   async (t) => {
     const calendar = new Calendar()
@@ -170,7 +170,7 @@ t.test(
         (der) => Date.parse(new X509Certificate(der ?? new Uint8Array()).validTo) > calendar.wallMs() + 89 * dayMs,
       )
     })
-    // A worker holds nothing that issues certificates: it says so, and its operator joins it again.
+    // A worker cannot issue itself a certificate. It logs the problem, and the operator must rejoin it.
     const said: string[] = []
     const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
@@ -178,7 +178,7 @@ t.test(
     const old = { name: 'w1', dir: workerDir, timing: quick, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
     const isTold = (words: string): boolean => /\(expired\).*a worker joins again with an empty directory/.test(words)
-    await eventually('it says why nobody takes it in', async () => said.some(isTold))
+    await eventually('the worker logs why it is refused', async () => said.some(isTold))
     over.abort()
     await trying
     const options = { name: 'w2', dir: freshDir(t), timing: quick, join: await one.invite('worker') }
@@ -189,7 +189,7 @@ t.test(
 )
 
 t.test(
-  'while the leader’s clock is ten days ahead nobody is given a certificate that nobody would take; the clock put right, all goes on',
+  'no node adopts an unusable certificate while the leader’s clock is ten days ahead, and work resumes once it is fixed',
   { timeout: 180_000 },
   async (t) => {
     const [leaders, others] = [new Calendar(), new Calendar()]
@@ -212,8 +212,8 @@ t.test(
     await t.rejects(joining, { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: names })
 
     await first.nodes.promote('w1')
-    await eventually('it says why it is no manager', async () => said.some((line) => names.test(line)))
-    t.same(await certificate(), before, 'it shows what it had')
+    await eventually('the node logs why its promotion is stuck', async () => said.some((line) => names.test(line)))
+    t.same(await certificate(), before, 'the node keeps its old certificate')
     t.equal(worker.role, 'worker')
 
     leaders.turn(-10 * dayMs)

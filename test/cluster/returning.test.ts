@@ -5,7 +5,7 @@ import t from 'tap'
 import { connect, createPeer, type Peer, type PeerOptions } from '../../lib/index.js'
 import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
-/** What commands on this machine find in the directory. */
+/** The URL that the CLI reads from the directory. */
 function controlUrl(dir: string): string {
   return (JSON.parse(readFileSync(join(dir, 'control.json'), 'utf8')) as { readonly url: string }).url
 }
@@ -38,7 +38,11 @@ t.test(
     const before = controlUrl(managersDir)
     const refusal = { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /another one in its directory within seconds/ }
     await using operator = await connect(before)
-    t.equal((await operator.ca.rotate()).roots.length, 2, 'who ends itself with this has the answer')
+    t.equal(
+      (await operator.ca.rotate()).roots.length,
+      2,
+      'the operator gets the response although the rotation invalidates its certificate',
+    )
     await t.rejects(operator.nodes.list(), refusal)
     await t.rejects(connect(before), {
       code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -124,7 +128,7 @@ t.test(
 )
 
 t.test(
-  'until a node was taken in, each start may ask for another name and role; without a name it keeps the one it asked for',
+  'a node may change its name and role until it has joined, and keeps its last name by default',
   { timeout: 180_000 },
   async (t) => {
     const manager = await startPeer(t, { name: 'm' })
@@ -140,7 +144,7 @@ t.test(
   },
 )
 
-t.test('a directory that lost who its peer is starts no other, and keeps its keys', { timeout: 180_000 }, async (t) => {
+t.test('a directory without its identity refuses to start and keeps its keys', { timeout: 180_000 }, async (t) => {
   for (const role of ['manager', 'worker'] as const) {
     const dir = freshDir(t)
     const founder = await startPeer(t, { name: 'm', dir: role === 'manager' ? dir : freshDir(t) })
@@ -198,7 +202,7 @@ t.test(
   },
 )
 
-t.test('so it is with a manager, also if it was demoted meanwhile', { timeout: 180_000 }, async (t) => {
+t.test('a manager drained for its stop takes tasks again, even if it was demoted meanwhile', { timeout: 180_000 }, async (t) => {
   const first = await startPeer(t, { name: 'm1', managers: 1 })
   const dir = freshDir(t)
   const availability = async (): Promise<string> => (await first.nodes.get('m2')).availability

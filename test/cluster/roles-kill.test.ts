@@ -6,7 +6,7 @@ import { connect } from '../../lib/index.js'
 import { eventually } from './support.js'
 
 t.test(
-  'whoever is killed in the middle of a promotion or demotion, all end as they were wished and no acknowledged write is lost',
+  'role changes complete and no acknowledged write is lost when any node is killed midway',
   { timeout: 180_000 },
   async (t) => {
     const fleet = await Fleet.open('remove')
@@ -28,26 +28,26 @@ t.test(
       await write(`without ${name} ${acknowledged.length}`)
       await fleet.start(fleet.machine(name))
     }
-    const wish = async (verb: 'promote' | 'demote', name: string): Promise<void> => {
+    const changeRole = async (verb: 'promote' | 'demote', name: string): Promise<void> => {
       await write(`${verb} ${name}`)
       await eventually(`${verb} ${name}`, () => cluster.nodes[verb](name))
     }
 
-    await wish('promote', 'w1')
+    await changeRole('promote', 'w1')
     await replace('w1') // before it had, or kept, or used its new certificate
     const first = await leader()
-    await wish('demote', first)
-    await replace(first) // while it hands over, or another one takes it out of raft
-    await wish('promote', 'w2')
-    await replace(await leader()) // who was to issue the certificate, or had
-    await wish('promote', first)
+    await changeRole('demote', first)
+    await replace(first) // during its leadership transfer or its removal from Raft
+    await changeRole('promote', 'w2')
+    await replace(await leader()) // before or after the leader issues the certificate
+    await changeRole('promote', first)
     await eventually('it is called', async () => (await cluster.nodes.get(first)).role === 'manager')
-    await wish('demote', first)
+    await changeRole('demote', first)
     await eventually('its record says worker', async () => (await cluster.nodes.get(first)).role === 'worker')
-    await replace(first) // before it heard of it, or while it forgets
+    await replace(first) // before it learns of the demotion, or while it discards its state
 
     const expected = new Map(['m1', 'm2', 'm3', 'w1', 'w2'].map((name) => [name, name === first ? 'worker' : 'manager']))
-    await eventually('all are what was wished', async () => {
+    await eventually('all nodes have their desired roles', async () => {
       const { items, stale } = await cluster.nodes.list()
       return (
         !stale &&

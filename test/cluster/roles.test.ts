@@ -21,7 +21,7 @@ async function managers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly
   return { peers, dirs }
 }
 
-/** Waits until these, and no others, are that in raft. */
+/** Waits until exactly the named nodes have one of these Raft roles. */
 async function becomes(asked: Peer, names: string, roles: readonly (string | undefined)[]): Promise<void> {
   await eventually(`${names} ${roles.join(' or ')}`, async () => {
     const { items } = await asked.nodes.list()
@@ -65,16 +65,16 @@ t.test(
     t.match(await m1.nodes.get('w1'), { role: 'manager', becoming: undefined, state: 'ready' })
     t.equal(worker.role, 'manager')
     t.ok(task.alive(), 'its task never stopped')
-    t.equal((await m1.nodes.promote('w1')).role, 'manager', 'what it is already changes nothing')
+    t.equal((await m1.nodes.promote('w1')).role, 'manager', 'promoting a manager changes nothing')
 
     await m2.stop()
     await eventually('writes go on', () => worker.kv.put('colour', 'blue'))
-    await worker.nodes.label('w1', { zone: 'eu' }) // as a manager's peer it operates
+    await worker.nodes.label('w1', { zone: 'eu' }) // a manager may call operator verbs
     t.ok(task.alive())
     await worker.stop()
     const back = await startPeer(t, { dir })
-    t.equal(back.role, 'manager', 'it comes back as what it became')
-    await becomes(m1, 'm1,w1', ['leader', 'voter']) // the other one kept nothing, and left when it stopped
+    t.equal(back.role, 'manager', 'the node restarts in its new role')
+    await becomes(m1, 'm1,w1', ['leader', 'voter']) // the third manager was in memory and left when it stopped
   },
 )
 
@@ -100,7 +100,7 @@ t.test(
     t.match(await others[0].nodes.get(leader.id), { role: 'worker', becoming: undefined, raft: undefined })
     await eventually('its raft directory is gone', async () => !existsSync(join(dirs[peers.indexOf(leader)] as string, 'raft')))
     await eventually('it reads and writes keys', async () => (await leader.kv.get('colour')) !== undefined)
-    // The links it made as a manager end when it shows its next certificate, or a moment later by the others' hand.
+    // The demoted node's old links close when it switches certificates, or shortly after from the other end.
     const drained = (): Promise<unknown> => leader.nodes.drain(others[0].id).catch((error: unknown) => error)
     await eventually('it operates nothing', async () => isSkeinError(await drained(), 'ERR_SKEIN_FORBIDDEN'))
     await eventually('its node is ready', async () => (await others[0].nodes.get(leader.id)).state === 'ready')
@@ -124,7 +124,7 @@ t.test('a demotion that would cost the quorum is refused with the counts, and so
   await m1.kv.put('still', 'here')
 })
 
-t.test('who was demoted while it was away finds out, and goes on as a worker', { timeout: 180_000 }, async (t) => {
+t.test('a manager demoted while offline continues as a worker', { timeout: 180_000 }, async (t) => {
   const { peers, dirs } = await managers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [away, dir] = [peers[at] as Peer, dirs[at] as string]
@@ -140,35 +140,31 @@ t.test('who was demoted while it was away finds out, and goes on as a worker', {
   await eventually('keys', () => back.kv.put('back', 'again'))
 })
 
-t.test(
-  'demoted and promoted in one breath, again and again, it ends as a voter and nothing is lost',
-  { timeout: 180_000 },
-  async (t) => {
-    const { peers } = await managers(t)
-    const asked = peers.find((peer) => peer.leading) as Peer
-    const moved = peers.find((peer) => !peer.leading) as Peer
-    const task = await pinned(t, asked, moved.name)
-    for (let round = 0; round < 5; round++) {
-      await asked.kv.put('round', String(round))
-      await eventually('demoted', () => asked.nodes.demote(moved.id))
-      // Another moment each time: before raft let it go, after its record changed, after it noticed.
-      for (let look = 0; look < round * 3; look++) await asked.nodes.get(moved.id)
-      await asked.nodes.promote(moved.id)
-    }
-    await becomes(asked, 'm1,m2,m3', ['leader', 'voter'])
-    await eventually('it knows', async () => moved.role === 'manager')
-    const value = await eventually('it reads', async () => await moved.kv.get('round'))
-    t.equal(Buffer.from(value.value).toString(), '4')
-    t.ok(task.alive())
-  },
-)
+t.test('a node repeatedly demoted and promoted at once ends as a voter, and nothing is lost', { timeout: 180_000 }, async (t) => {
+  const { peers } = await managers(t)
+  const asked = peers.find((peer) => peer.leading) as Peer
+  const moved = peers.find((peer) => !peer.leading) as Peer
+  const task = await pinned(t, asked, moved.name)
+  for (let round = 0; round < 5; round++) {
+    await asked.kv.put('round', String(round))
+    await eventually('demoted', () => asked.nodes.demote(moved.id))
+    // Vary the timing: before the removal from Raft, after the record changes, and after the node notices.
+    for (let look = 0; look < round * 3; look++) await asked.nodes.get(moved.id)
+    await asked.nodes.promote(moved.id)
+  }
+  await becomes(asked, 'm1,m2,m3', ['leader', 'voter'])
+  await eventually('it knows', async () => moved.role === 'manager')
+  const value = await eventually('it reads', async () => await moved.kv.get('round'))
+  t.equal(Buffer.from(value.value).toString(), '4')
+  t.ok(task.alive())
+})
 
 t.test('a demoted manager’s old key is good for nothing but a new certificate, at managers and at workers', async (t) => {
   const { peers, dirs } = await managers(t)
   const at = peers.findLastIndex((peer) => !peer.leading)
   const [demoted, asked] = [peers[at] as Peer, peers.find((peer) => peer.leading) as Peer]
   const worker = await startPeer(t, { name: 'w1', join: await asked.invite('worker') })
-  await demoted.stop() // while it runs nobody else gets a link under its id
+  await demoted.stop() // a second link under this id is refused while the node runs
   const old = await new KeyStore(dirs[at] as string).read(undefined)
   if (old?.certificate === undefined) throw new Error('it had a certificate')
   const own = { certificate: old.certificate, keys: old.keys }
@@ -200,7 +196,7 @@ t.test('a demoted manager’s old key is good for nothing but a new certificate,
   await eventually('workers refuse it', isRefused(worker, 'agent.logs', { task: 'x', request: { follow: false } }))
 })
 
-/** This machine's clock, which knows its periods and waits that nobody ended. */
+/** The system clock, with a count of pending timers and intervals. */
 class CountingClock implements Clock {
   readonly #pending = new Set<object>()
 
@@ -248,13 +244,13 @@ t.test('a manager stopped in the middle of its demotion leaves no timer behind',
   await becomes(m1, 'm1,m2', ['leader', 'voter'])
   t.ok(clock.pending > 0)
   await m1.nodes.demote('m2')
-  // At once, while what it was is still being thrown away.
+  // Stop immediately, while the manager state is still being discarded.
   while (m2.role === 'manager') await setImmediate()
   await m2.stop()
   t.equal(clock.pending, 0)
 })
 
-t.test('a watch at a manager that is demoted goes on where it was', async (t) => {
+t.test('a watch continues without a gap when its manager is demoted', async (t) => {
   const { peers } = await managers(t)
   const moved = peers.find((peer) => !peer.leading) as Peer
   const asked = peers.find((peer) => peer.leading) as Peer
@@ -287,7 +283,7 @@ t.test('an operator whose only manager is demoted goes on with another one', asy
   await eventually('it is a worker', async () => moved.role === 'worker')
   t.match(await operator.nodes.label(asked.id, { round: '2' }), { labels: { round: '2' } })
   await using late = await connect(url)
-  t.match(await late.nodes.label(asked.id, { round: '3' }), { labels: { round: '3' } }, 'also who comes only now')
+  t.match(await late.nodes.label(asked.id, { round: '3' }), { labels: { round: '3' } }, 'a client that connects later works too')
 })
 
 t.test('an operator who reached a worker while the manager was away operates again once that is back', async (t) => {
@@ -305,7 +301,7 @@ t.test('an operator who reached a worker while the manager was away operates aga
   await client.configs.create({ name: 'after', data: '2' })
 })
 
-t.test('a worker that knows one manager, which was demoted while it was away, comes back by that one', async (t) => {
+t.test('a worker reconnects through its only known manager, even if that manager was demoted', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
   const dir = freshDir(t)
   const worker = await startPeer(t, { name: 'w1', dir, join: await m1.invite('worker') })

@@ -1,4 +1,4 @@
-/** What managers keep shows nothing of what it means to who reads their disks: no key, value, spec, label or name. */
+/** Managers' files reveal no key, value, spec, label or name. */
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ import { encodeCommand } from '../../lib/store/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 import { filesUnder, filesWith } from './traces.js'
 
-/** Each at a place of its own; long and without repeats, so that no compression could hide them. */
+/** One marker per kind of data. Markers are long and non-repeating, so compression cannot hide them. */
 const markers = {
   key: 'Kq7xW2vK0nB6mT4rY1pL8sD3fG5hJ9cA',
   value: 'Vk3uN8eX4bQ7wV0zM5yH2tC6oP9iS1dF',
@@ -50,7 +50,7 @@ function snapshotsUnder(dir: string): string[] {
 }
 
 t.test(
-  'log, snapshots and tables show nothing: while managers run, after a snapshot, after a restart, on one that joined by a snapshot, on a promoted one',
+  'log, snapshots and tables hold no plaintext after writes, a snapshot, a restart, a join by snapshot or a promotion',
   { timeout: 180_000 },
   async (t) => {
     const dirs = [freshDir(t), freshDir(t), freshDir(t)] as const
@@ -60,7 +60,7 @@ t.test(
     await fill(m1)
     t.equal(await readKey(m1), markers.value)
 
-    // Each overwrites the last: much of a log, little of a state. Past 64 MiB a manager takes a snapshot.
+    // Overwriting one key grows the log but not the state. Past 64 MiB a manager takes a snapshot.
     const filler = Buffer.alloc(valueBytesMax, 'filler')
     for (let puts = 0; puts < 100 && snapshotsUnder(dirs[0]).length === 0; puts++) await m1.kv.put('filler', filler)
     await eventually(
@@ -124,12 +124,12 @@ function filesShowing(secret: Buffer, dir: string): readonly string[] {
   })
 }
 
-/** The keys of a file that is not sealed lie in it as base64. */
+/** An unsealed key file holds its keys in base64. */
 function bodyOf(file: string, bytes: Buffer): string {
   return file.endsWith('keys.json') ? (JSON.parse(bytes.toString()) as { readonly body: string }).body : ''
 }
 
-t.test('what a log holds from before commands were sealed is applied', async (t) => {
+t.test('unsealed commands in an older log are applied', async (t) => {
   const dir = freshDir(t)
   const peer = await startPeer(t, { dir, availability: 'drain' })
   await peer.stop()
@@ -161,7 +161,7 @@ t.test('a manager without its data key, or with another one, is refused with the
   await store.write({ ...keys, dataKey: makeSealKey() })
   await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: /another data key than that in keys\.json/ })
 
-  // The tables are only a copy: without them the log says the same, to who has its key.
+  // The database is only derived data. Without it, the log still needs the right key.
   await rm(join(dir, 'db'), { recursive: true })
   await t.rejects(startPeer(t, { dir }), { code: 'ERR_SKEIN_CORRUPT', message: /entry \d+ of the raft log cannot be opened/ })
   await store.write(keys)

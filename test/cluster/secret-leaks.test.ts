@@ -1,4 +1,4 @@
-/** A secret's plaintext is where its task runs, and nowhere else: no file, line, number or link shows it. */
+/** A secret's plaintext reaches only the node that runs its task. No file, log line, metric or other link reveals it. */
 import { rmSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import t from 'tap'
@@ -15,7 +15,7 @@ import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from './traces.js
 const plaintext = 'Hq7xW2vK0nB6mT4rY1pL8sD3fG5hJ9cA-nobody-else-may-find-this'
 const openText = 'Tk3uN8eX4bQ7wV0zM5yH2tC6oP9iS1dF-this-lies-open-and-is-found'
 
-/** Runs until it is stopped; its line says that both were there. */
+/** Logs whether it received the secret and the config, then runs until stopped. */
 const reading: InlineFunction = async ({ signal, secrets, configs, log }) => {
   log(`${Buffer.from(secrets.get('password') ?? []).toString() === plaintext} ${configs.get('open.conf')?.length}`)
   await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
@@ -29,7 +29,7 @@ interface Place {
   readonly recorder: Recorder
 }
 
-/** A peer whose every word to others goes over links that are heard. */
+/** A peer whose link traffic is all recorded. */
 async function heardPeer(t: Teardown, options: PeerOptions): Promise<Place> {
   const recorder = new Recorder()
   const transport = recorder.over(new WsTransport({ clock: systemClock }))
@@ -69,7 +69,7 @@ async function readOn(manager: Peer, node: string): Promise<void> {
   })
 }
 
-t.test('what is looked for is found, however it is written and whatever stands around it', async (t) => {
+t.test('the search finds a text in every encoding and at any offset', async (t) => {
   const bytes = Buffer.from(plaintext)
   for (const before of ['', 'a', 'ab', 'abc']) {
     const around = Buffer.concat([Buffer.from(before), bytes, Buffer.from('xyz')])
@@ -117,7 +117,7 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   await eventually('the task is gone', async () => (await m1.peer.tasks.list()).items.length === 0)
   t.same(filesWith(plaintext, dirs), [], 'on the worker after its task has ended')
 
-  // Each overwrites the last: much of a log, little of a state. Past 64 MiB every manager takes a snapshot.
+  // Overwriting one key grows the log but not the state. Past 64 MiB every manager takes a snapshot.
   const filler = Buffer.alloc(valueBytesMax, 'filler')
   const snapshots = (): string[] => filesUnder(dirs).filter((file) => /\/snapshots\/[^/]+$/.test(file))
   for (let puts = 0; puts < 100 && snapshots().length < 2; puts++) await m1.peer.kv.put('filler', filler)
@@ -140,30 +140,26 @@ t.test('no log segment, snapshot, database, metric or log line of any peer shows
   t.same(filesWith(plaintext, dirs), [], 'after all have stopped')
 })
 
-t.test(
-  'a link carries a secret to the node whose task needs it, and no word of it to another',
-  { timeout: 180_000 },
-  async (t) => {
-    const m1 = await heardPeer(t, { name: 'm1', availability: 'drain' })
-    const join = await m1.peer.invite('worker')
-    const [w1, w2] = [await heardPeer(t, { name: 'w1', join }), await heardPeer(t, { name: 'w2', join })]
-    await m1.peer.nodes.pause('w2')
-    await deploy(m1.peer, 'node.role == worker')
-    await readOn(m1.peer, 'w1')
-    // Something is said to the other as well: the tasks it is given, and what it asks for.
-    await m1.peer.nodes.activate('w2')
-    await runOn(m1.peer, 'w2', { name: 'idle', task: { driver: 'inline', command: ['idle'] } })
-    t.equal((await w2.peer.services.get('reader')).name, 'reader')
+t.test('a secret is sent only to the node whose task needs it', { timeout: 180_000 }, async (t) => {
+  const m1 = await heardPeer(t, { name: 'm1', availability: 'drain' })
+  const join = await m1.peer.invite('worker')
+  const [w1, w2] = [await heardPeer(t, { name: 'w1', join }), await heardPeer(t, { name: 'w2', join })]
+  await m1.peer.nodes.pause('w2')
+  await deploy(m1.peer, 'node.role == worker')
+  await readOn(m1.peer, 'w1')
+  // Give the other worker some traffic too: an assignment and a query.
+  await m1.peer.nodes.activate('w2')
+  await runOn(m1.peer, 'w2', { name: 'idle', task: { driver: 'inline', command: ['idle'] } })
+  t.equal((await w2.peer.services.get('reader')).name, 'reader')
 
-    for (const text of [plaintext, openText]) {
-      t.ok(hasTrace(w1.recorder.bytes, text), 'the worker that needs it is sent it')
-      t.notOk(hasTrace(w2.recorder.bytes, text), 'the other is not')
-    }
-    const { bytes } = w2.recorder
-    t.ok(bytes.includes('idle') && bytes.includes('password'), 'though what is said to it was heard')
+  for (const text of [plaintext, openText]) {
+    t.ok(hasTrace(w1.recorder.bytes, text), 'the worker that needs it is sent it')
+    t.notOk(hasTrace(w2.recorder.bytes, text), 'the other is not')
+  }
+  const { bytes } = w2.recorder
+  t.ok(bytes.includes('idle') && bytes.includes('password'), 'the worker’s other traffic was recorded')
 
-    await m1.peer.nodes.drain('w1')
-    await readOn(m1.peer, 'w2')
-    for (const text of [plaintext, openText]) t.ok(hasTrace(w2.recorder.bytes, text), 'once its task is there')
-  },
-)
+  await m1.peer.nodes.drain('w1')
+  await readOn(m1.peer, 'w2')
+  for (const text of [plaintext, openText]) t.ok(hasTrace(w2.recorder.bytes, text), 'once its task is there')
+})

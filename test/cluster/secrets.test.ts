@@ -148,7 +148,7 @@ async function secretDirs(cluster: Cluster, count: number): Promise<readonly str
 }
 
 t.test(
-  'secrets end with peers that SIGKILL ends, one or all, and come back with them, from whoever leads then',
+  'secret files vanish when one or all peers are killed, and the current leader sends them again',
   { timeout: 180_000, skip: process.platform === 'linux' ? false : 'a guardian finds processes in /proc' },
   async (t) => {
     const fleet = await Fleet.open('remove')

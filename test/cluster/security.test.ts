@@ -32,58 +32,54 @@ function files(dir: string): string[] {
   })
 }
 
-t.test(
-  'a root is rotated under a running cluster: nothing stops, and who was away finds back',
-  { timeout: 180_000 },
-  async (t) => {
-    const dirs = { m2: freshDir(t), away: freshDir(t) }
-    const first = await startPeer(t, { name: 'm1' })
-    const asWorker = await first.invite('worker')
-    const second = await startPeer(t, { name: 'm2', dir: dirs.m2, join: await first.invite('manager') })
-    const worker = await startPeer(t, { name: 'w1', join: asWorker })
-    const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker, timing: quick })
-    await sleeper.stop()
-    await eventually('w2 is down', async () => (await first.nodes.get('w2')).state === 'down')
-    const before = await first.ca.show()
-    t.equal(before.roots.length, 1)
-    const states: string[] = []
-    const stopWatching = new AbortController()
-    const watching = (async () => {
-      for await (const change of first.watch({ kinds: ['node'], signal: stopWatching.signal }))
-        if (change.type === 'set')
-          states.push(`${(change.object as { name?: string }).name} ${(change.object as { state?: string }).state}`)
-    })()
+t.test('a root rotation interrupts nothing, and a node that was offline reconnects', { timeout: 180_000 }, async (t) => {
+  const dirs = { m2: freshDir(t), away: freshDir(t) }
+  const first = await startPeer(t, { name: 'm1' })
+  const asWorker = await first.invite('worker')
+  const second = await startPeer(t, { name: 'm2', dir: dirs.m2, join: await first.invite('manager') })
+  const worker = await startPeer(t, { name: 'w1', join: asWorker })
+  const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker, timing: quick })
+  await sleeper.stop()
+  await eventually('w2 is down', async () => (await first.nodes.get('w2')).state === 'down')
+  const before = await first.ca.show()
+  t.equal(before.roots.length, 1)
+  const states: string[] = []
+  const stopWatching = new AbortController()
+  const watching = (async () => {
+    for await (const change of first.watch({ kinds: ['node'], signal: stopWatching.signal }))
+      if (change.type === 'set')
+        states.push(`${(change.object as { name?: string }).name} ${(change.object as { state?: string }).state}`)
+  })()
 
-    const during = await first.ca.rotate()
-    t.equal(during.roots.length, 2)
-    t.not(during.roots[0]?.digest, before.roots[0]?.digest)
-    await t.rejects(first.ca.rotate(), { code: 'ERR_SKEIN_PRECONDITION' }, 'one rotation at a time')
-    const after = await eventually('the old root is retired', async () => {
-      const shown = await first.ca.show()
-      return shown.roots[1]?.state === 'retired' ? shown : undefined
-    })
-    t.equal(after.roots[0]?.state, 'trusted')
-    await worker.kv.put('still', 'here')
-    t.equal((await second.clusterStatus()).quorum.reachable, 2)
-    stopWatching.abort()
-    await watching
-    t.notOk(
-      states.some((state) => state === 'w1 down' || state === 'm2 down'),
-      `nobody was taken for dead: ${states.join()}`,
-    )
+  const during = await first.ca.rotate()
+  t.equal(during.roots.length, 2)
+  t.not(during.roots[0]?.digest, before.roots[0]?.digest)
+  await t.rejects(first.ca.rotate(), { code: 'ERR_SKEIN_PRECONDITION' }, 'one rotation at a time')
+  const after = await eventually('the old root is retired', async () => {
+    const shown = await first.ca.show()
+    return shown.roots[1]?.state === 'retired' ? shown : undefined
+  })
+  t.equal(after.roots[0]?.state, 'trusted')
+  await worker.kv.put('still', 'here')
+  t.equal((await second.clusterStatus()).quorum.reachable, 2)
+  stopWatching.abort()
+  await watching
+  t.notOk(
+    states.some((state) => state === 'w1 down' || state === 'm2 down'),
+    `nobody was taken for dead: ${states.join()}`,
+  )
 
-    // The old join string pins a root that is retired, and the newcomer it brings is told so or taken in; the new one always works.
-    const late = await startPeer(t, { name: 'w3', join: await first.invite('worker') })
-    t.equal(late.role, 'worker')
-    const again = await startPeer(t, { dir: dirs.away })
-    t.equal(again.name, 'w2')
-    await again.kv.put('back', 'again')
-    await eventually('w2 is ready', async () => (await first.nodes.get('w2')).state === 'ready')
-    await second.stop()
-    const back = await startPeer(t, { dir: dirs.m2 })
-    t.equal(back.role, 'manager')
-  },
-)
+  // The old join string pins a retired root and may be refused. The new join string always works.
+  const late = await startPeer(t, { name: 'w3', join: await first.invite('worker') })
+  t.equal(late.role, 'worker')
+  const again = await startPeer(t, { dir: dirs.away })
+  t.equal(again.name, 'w2')
+  await again.kv.put('back', 'again')
+  await eventually('w2 is ready', async () => (await first.nodes.get('w2')).state === 'ready')
+  await second.stop()
+  const back = await startPeer(t, { dir: dirs.m2 })
+  t.equal(back.role, 'manager')
+})
 
 t.test(
   'a manager that was away through a rotation of the root counts for the quorum before it has a new certificate',
@@ -99,7 +95,7 @@ t.test(
     await eventually('m3 is down', async () => (await first.nodes.get('m3')).state === 'down')
     await first.ca.rotate()
     await eventually('the old root is retired', async () => (await first.ca.show()).roots[1]?.state === 'retired')
-    // Now two of three are left, and what one of them has to show is of a root that is good for nothing but a renewal.
+    // The quorum now depends on a manager whose certificate comes from a retired root.
     await second.stop()
     const back = await startPeer(t, { dir: dirs.m3 })
     await eventually('a write is taken by the two', async () => {
@@ -118,7 +114,7 @@ t.test(
 )
 
 t.test(
-  'a node whose new certificate got lost on its way while the root was rotated may ask again, and nobody else with a key of that root',
+  'a node whose renewal was lost during a root rotation may retry, but other keys of the old root may not',
   { timeout: 180_000 },
   async (t) => {
     const peer = await startPeer(t, { name: 'm1' })
@@ -165,7 +161,7 @@ t.test(
   },
 )
 
-t.test('a rotated token is refused as revoked; who joined by it stays', { timeout: 180_000 }, async (t) => {
+t.test('a rotated token is refused as revoked, and nodes that joined with it stay', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const old = await peer.invite('worker')
   const worker = await startPeer(t, { name: 'w1', join: old })
@@ -197,7 +193,7 @@ t.test(
     for (const ask of asks) await t.rejects(ask(), { code: 'ERR_SKEIN_FORBIDDEN' })
     await using operator = await connect(await peer.invite('manager'))
     await operator.services.create(spec)
-    // Asked at a worker, who cannot issue: it names a manager.
+    // A worker cannot issue certificates, so it redirects the client to a manager.
     const { token } = parseJoinString(await peer.invite('manager'))
     await using byWorker = await connect(formatJoinString({ token, addresses: [worker.address, peer.address] }))
     t.equal((await byWorker.services.get('idle')).name, 'idle')
@@ -206,46 +202,38 @@ t.test(
   },
 )
 
-t.test(
-  'keys with a passphrase: locked without it, nothing lies open, and it is the same peer with it',
-  { timeout: 180_000 },
-  async (t) => {
-    const dir = freshDir(t)
-    const peer = await createPeer({ dir, passphrase: 'open sesame', timing: quick })
-    const { id } = peer
-    await peer.kv.put('a', '1')
-    await peer.stop()
-    await t.rejects(createPeer({ dir }), { code: 'ERR_SKEIN_LOCKED', detail: { dir, tried: false }, message: /skein unlock/ })
-    await t.rejects(createPeer({ dir, passphrase: 'shut' }), { code: 'ERR_SKEIN_LOCKED', detail: { tried: true } })
-    const again = await startPeer(t, { dir, passphrase: async () => 'open sesame' })
-    t.equal(again.id, id)
-    t.equal(Buffer.from((await again.kv.get('a'))?.value ?? []).toString(), '1')
-  },
-)
+t.test('a passphrase encrypts the keys and is needed to restart the same peer', { timeout: 180_000 }, async (t) => {
+  const dir = freshDir(t)
+  const peer = await createPeer({ dir, passphrase: 'open sesame', timing: quick })
+  const { id } = peer
+  await peer.kv.put('a', '1')
+  await peer.stop()
+  await t.rejects(createPeer({ dir }), { code: 'ERR_SKEIN_LOCKED', detail: { dir, tried: false }, message: /skein unlock/ })
+  await t.rejects(createPeer({ dir, passphrase: 'shut' }), { code: 'ERR_SKEIN_LOCKED', detail: { tried: true } })
+  const again = await startPeer(t, { dir, passphrase: async () => 'open sesame' })
+  t.equal(again.id, id)
+  t.equal(Buffer.from((await again.kv.get('a'))?.value ?? []).toString(), '1')
+})
 
-t.test(
-  'at rest neither a token nor a root’s key lies open, and keys are their owner’s alone',
-  { timeout: 180_000 },
-  async (t) => {
-    const dir = freshDir(t)
-    const peer = await createPeer({ dir, timing: quick })
-    const secrets = [await peer.invite('worker'), await peer.invite('manager')].map((text) => parseJoinString(text).token.secret)
-    await peer.tokens.rotate('worker')
-    const control = join(dir, 'control.json')
-    t.equal(statSync(control).mode & 0o777, 0o600)
-    await using client = await connect((JSON.parse(readFileSync(control, 'utf8')) as { url: string }).url)
-    await client.services.create({ name: 'idle', mode: { replicas: 0 }, task: { command: ['true'] } })
-    await peer.stop()
-    for (const file of files(dir)) {
-      const bytes = readFileSync(file)
-      for (const secret of secrets) t.notOk(bytes.includes(secret), `${file} shows no token`)
-      if (!file.endsWith('keys.json'))
-        t.notOk(bytes.includes(Buffer.from('3041020100301306', 'hex')), `${file} shows no private key`)
-    }
-    t.equal(statSync(join(dir, 'keys.json')).mode & 0o777, 0o600)
-    t.equal((await new KeyStore(dir).read(undefined))?.founding, undefined, 'the founding record is gone from the file')
-  },
-)
+t.test('tokens and root keys are encrypted at rest, and only the owner can read key files', { timeout: 180_000 }, async (t) => {
+  const dir = freshDir(t)
+  const peer = await createPeer({ dir, timing: quick })
+  const secrets = [await peer.invite('worker'), await peer.invite('manager')].map((text) => parseJoinString(text).token.secret)
+  await peer.tokens.rotate('worker')
+  const control = join(dir, 'control.json')
+  t.equal(statSync(control).mode & 0o777, 0o600)
+  await using client = await connect((JSON.parse(readFileSync(control, 'utf8')) as { url: string }).url)
+  await client.services.create({ name: 'idle', mode: { replicas: 0 }, task: { command: ['true'] } })
+  await peer.stop()
+  for (const file of files(dir)) {
+    const bytes = readFileSync(file)
+    for (const secret of secrets) t.notOk(bytes.includes(secret), `${file} shows no token`)
+    if (!file.endsWith('keys.json'))
+      t.notOk(bytes.includes(Buffer.from('3041020100301306', 'hex')), `${file} shows no private key`)
+  }
+  t.equal(statSync(join(dir, 'keys.json')).mode & 0o777, 0o600)
+  t.equal((await new KeyStore(dir).read(undefined))?.founding, undefined, 'the founding record is gone from the file')
+})
 
 t.test('a stolen join token cannot take a node’s place', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
@@ -279,7 +267,7 @@ function descriptorsMax(): number | undefined {
   return soft === 'unlimited' ? Number.POSITIVE_INFINITY : soft === undefined ? undefined : Number(soft)
 }
 
-/** Bytes of memory, when what nobody holds is gone: in use by JavaScript, and all that the process has. */
+/** Memory after garbage collection, in bytes: used by JavaScript, and by the whole process. */
 function bytesInUse(): { readonly script: number; readonly process: number } {
   setFlagsFromString('--expose-gc')
   ;(runInNewContext('gc') as () => void)()
@@ -287,13 +275,13 @@ function bytesInUse(): { readonly script: number; readonly process: number } {
   return { script: heapUsed + external, process: rss }
 }
 
-// Far more than may be under way at once; both ends are in this process.
+// Far more connections than the limit on concurrent handshakes. Both ends are in this process.
 const [floodTotal, underWayMax] = [10_000, 256]
 const descriptorsMin = 2_000
 const limit = descriptorsMax()
 
 t.test(
-  'ten thousand half-open connections: the cluster works on, its memory does not grow with them, and who is honest still comes in',
+  'with 10,000 half-open connections the cluster works, memory stays bounded, and real clients connect',
   {
     timeout: 180_000,
     skip: limit !== undefined && limit < descriptorsMin && `needs ${descriptorsMin} open files, and ${limit} are allowed`,
@@ -322,7 +310,7 @@ t.test(
     let opened = 0
     for (; opened < 1_000; opened += 100) await flood(100)
     await isCutDown()
-    // As many are under way as may be, and what the first of their kind need is loaded.
+    // Take the baseline with the handshake limit reached and one-time initialization done.
     const before = bytesInUse()
     for (; opened < floodTotal; opened += 100) {
       await flood(100)
@@ -333,7 +321,7 @@ t.test(
     const after = bytesInUse()
     const perConnection = (of: 'script' | 'process'): number => Math.round((after[of] - before[of]) / floodTotal)
     t.ok(perConnection('script') < 1_000, `${perConnection('script')} bytes more in use for each that came`)
-    // What TLS keeps of a connection is not JavaScript's, and tens of thousands of bytes.
+    // TLS keeps tens of kilobytes per connection outside the JavaScript heap.
     t.ok(perConnection('process') < 10_000, `${perConnection('process')} bytes more of the process`)
     await using client = await connect(await peer.invite('worker'))
     await client.kv.put('after', 'flood')
@@ -341,7 +329,7 @@ t.test(
   },
 )
 
-t.test('a removed node is refused by workers too: they hear of it from their manager', { timeout: 180_000 }, async (t) => {
+t.test('workers learn of a removed node from their manager and refuse it too', { timeout: 180_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const string = await peer.invite('worker')
   const worker = await startPeer(t, { name: 'w1', join: string })

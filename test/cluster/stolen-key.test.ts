@@ -1,4 +1,4 @@
-/** What certificates of a cluster open in the hands of somebody who speaks the protocol himself: raw links to running peers. */
+/** Checks what a stolen certificate permits, using raw links to the test's own peers. */
 import t from 'tap'
 import { connect, createPeer, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
@@ -28,7 +28,7 @@ function rawPool(t: Teardown, state: CredentialsState, node = ''): LinkPool {
   return pool
 }
 
-/** Somebody who has a join string, and then what he gets for it: a worker's certificate. */
+/** A link pool with a worker certificate obtained through the join string. */
 async function thief(t: Teardown, joinString: string): Promise<LinkPool> {
   return rawPool(t, await stolen(t, joinString), thiefId)
 }
@@ -54,7 +54,7 @@ async function client(t: Teardown, joinString: string): Promise<LinkPool> {
   return rawPool(t, { own, trust })
 }
 
-/** The verbs that this link refuses for who it is; what it may call it calls with nonsense. */
+/** The verbs that are forbidden on this link. Every verb is called with invalid arguments. */
 async function refusedVerbs(link: Link, role: LinkRole): Promise<string[]> {
   const isRefused = async (verb: string): Promise<boolean> => {
     const error = await link.call(verb, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
@@ -111,14 +111,14 @@ t.test(
       const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
       for (const word of ['active', 'pause'])
         await t.rejects(say(word), refused, `${word} at ${at === 0 ? 'the leader' : 'a follower'}`)
-      await t.rejects(say('active', { by: 'client' }), refused, 'whatever it says of who asks')
+      await t.rejects(say('active', { by: 'client' }), refused, 'the claimed caller is ignored')
       t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
       await leader.nodes.activate(thiefId)
     }
   },
 )
 
-t.test('a removed node is refused by the leader, by who does not lead and by workers, and the links it had end', async (t) => {
+t.test('leader, followers and workers refuse a removed node and close its links', async (t) => {
   const leader = await startPeer(t, { name: 'm1' })
   const asWorker = await leader.invite('worker')
   const follower = await startPeer(t, { name: 'm2', join: await leader.invite('manager') })
@@ -131,13 +131,13 @@ t.test('a removed node is refused by the leader, by who does not lead and by wor
   for (const [at, { name, address }] of everybody.entries()) {
     await eventually(`${name} ends its link`, async () => links[at]?.isUp === false)
     const error = await pool.dial(address).catch((error: unknown) => error)
-    // A worker's word is no reason to end: it is refused, and hears from managers that it is for good.
+    // A worker's refusal is not final. Only a manager's refusal makes the node stop.
     const code = name === 'w1' ? 'ERR_SKEIN_UNREACHABLE' : 'ERR_SKEIN_REMOVED'
     t.match(error, { code, message: /refused the link: .* was removed/ }, name)
   }
 })
 
-t.test('a worker that starts while no manager can tell it refuses whom it heard to be removed', async (t) => {
+t.test('a worker that restarts without managers still refuses removed nodes', async (t) => {
   const dir = freshDir(t)
   const manager = await startPeer(t, { name: 'm1' })
   const asWorker = await manager.invite('worker')
@@ -160,7 +160,7 @@ t.test('a worker that starts while no manager can tell it refuses whom it heard 
   await stopped
 })
 
-t.test('a stolen worker’s key that listens where a join string points is told no token', async (t) => {
+t.test('a listener with a stolen worker key never receives a join token', async (t) => {
   const manager = await startPeer(t, { name: 'm1' })
   const asManager = await manager.invite('manager')
   const credentials = new Credentials(await stolen(t, await manager.invite('worker')), Date.now)
@@ -182,46 +182,43 @@ t.test('a stolen worker’s key that listens where a join string points is told 
   t.same(heard, [])
 })
 
-t.test(
-  'a thief who is awake while the root is rotated keeps nothing of a manager’s join string and an operator’s certificate',
-  async (t) => {
-    const leader = await startPeer(t, { name: 'm1' })
-    const old = await leader.invite('manager')
-    const follower = await startPeer(t, { name: 'm2', join: old })
-    const { token, addresses } = parseJoinString(old)
-    const secretOf = (string: string): string => parseJoinString(string).token.secret
-    const heard = new Set<string>()
-    let isOver = false
-    /** Asks for the join string again and again, with a certificate that he has anew each time, as long as anybody gives him one. */
-    const steal = async ({ address }: Peer): Promise<unknown> => {
-      const certified = [await client(t, old)]
-      for (let turn = 0; ; turn++) {
-        try {
-          const link = await (certified.at(-1) as LinkPool).dial(address)
-          const envelope = { params: { role: 'manager' }, requestId: `${address} ${turn}`, deadlineMs: 5_000, forwarded: false }
-          for (let asked = 0; asked < 20; asked++) heard.add(secretOf((await link.call('control.invite', envelope)) as string))
-          link.close('asked')
-        } catch (error) {
-          if (isOver) return error
-        }
-        const next = await client(t, old.replace(addresses[0] as string, address)).catch(() => undefined)
-        if (next !== undefined) certified.push(next)
+t.test('a root rotation revokes a stolen manager join string and operator certificate, even while they are in use', async (t) => {
+  const leader = await startPeer(t, { name: 'm1' })
+  const old = await leader.invite('manager')
+  const follower = await startPeer(t, { name: 'm2', join: old })
+  const { token, addresses } = parseJoinString(old)
+  const secretOf = (string: string): string => parseJoinString(string).token.secret
+  const heard = new Set<string>()
+  let isOver = false
+  /** Keeps requesting the join string, each time with a new certificate, until no more certificates are issued. */
+  const steal = async ({ address }: Peer): Promise<unknown> => {
+    const certified = [await client(t, old)]
+    for (let turn = 0; ; turn++) {
+      try {
+        const link = await (certified.at(-1) as LinkPool).dial(address)
+        const envelope = { params: { role: 'manager' }, requestId: `${address} ${turn}`, deadlineMs: 5_000, forwarded: false }
+        for (let asked = 0; asked < 20; asked++) heard.add(secretOf((await link.call('control.invite', envelope)) as string))
+        link.close('asked')
+      } catch (error) {
+        if (isOver) return error
       }
+      const next = await client(t, old.replace(addresses[0] as string, address)).catch(() => undefined)
+      if (next !== undefined) certified.push(next)
     }
-    const thieves = [leader, follower].map(steal)
-    const idle = await (await client(t, old)).dial(follower.address)
-    await eventually('they are told the string', async () => heard.has(token.secret))
-    await leader.ca.rotate()
-    isOver = true
-    for (const refusal of await Promise.all(thieves))
-      t.match(refusal, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
-    t.same([...heard], [token.secret], 'the next one was told to none of them')
-    await idle.ended
-    await t.rejects(connect(old), { message: /take the join string again/ })
-    // Who knows only the new root believes a manager once that has renewed its certificate.
-    await using operator = await eventually('the next string opens the cluster', async () =>
-      connect(await leader.invite('manager')),
-    )
-    t.equal((await operator.nodes.list()).items.length, 2)
-  },
-)
+  }
+  const thieves = [leader, follower].map(steal)
+  const idle = await (await client(t, old)).dial(follower.address)
+  await eventually('the thieves receive the old join string', async () => heard.has(token.secret))
+  await leader.ca.rotate()
+  isOver = true
+  for (const refusal of await Promise.all(thieves))
+    t.match(refusal, { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'retired-root' }, message: /skein invite/ })
+  t.same([...heard], [token.secret], 'no thief received the new join string')
+  await idle.ended
+  await t.rejects(connect(old), { message: /take the join string again/ })
+  // A client that knows only the new root trusts a manager once the manager has renewed.
+  await using operator = await eventually('the next string opens the cluster', async () =>
+    connect(await leader.invite('manager')),
+  )
+  t.equal((await operator.nodes.list()).items.length, 2)
+})

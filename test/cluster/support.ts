@@ -22,8 +22,8 @@ export function freshDir(t: Teardown): string {
 }
 
 /**
- * Ports nobody uses: for addresses that must be known before anybody listens there. They lie below those that systems give to whoever asks
- * for any port: another test, or a connection of it, would take them meanwhile.
+ * Free ports, for addresses that must be known in advance. They are below the ephemeral range, so that other tests and their
+ * connections do not take them meanwhile.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports = new Set<number>()
@@ -49,10 +49,10 @@ export async function startPeer(t: Teardown, options: PeerOptions): Promise<Peer
   return peer
 }
 
-/** What has not come by then never comes, also where others keep the machine busy. */
+/** A timeout that is generous even on a busy machine. */
 export const patienceMs = 60_000
 
-/** Asks again until it holds. @throws after a minute, with the last error or answer */
+/** Polls until the condition holds. @throws after a minute, with the last error or answer */
 export async function eventually<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
   const endMs = performance.now() + patienceMs
   let last: unknown

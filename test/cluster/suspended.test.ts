@@ -1,4 +1,4 @@
-/** A machine that sleeps: its process stands still, nothing passes to or from it, and when it wakes its wall clock is an hour on. */
+/** A suspended machine: its process is paused, its traffic is dropped, and its wall clock is an hour later on resume. */
 import t from 'tap'
 import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
@@ -36,7 +36,7 @@ class Town {
     return peer
   }
 
-  /** Nothing passes to or from whoever has these names, and nobody is told. */
+  /** Silently drops all traffic to and from these ids or addresses. */
   lose(names: readonly string[]): void {
     for (const faults of this.#faults) for (const name of names) faults.set(name, 'silent')
   }
@@ -54,7 +54,7 @@ const sleeper = (name: string, more: Partial<ServiceSpec> = {}): ServiceSpec => 
 })
 const onLaptop = { placement: { constraints: ['node.labels.place == laptop'] } }
 
-/** Tasks of the service that run and shall, as `id@node`. */
+/** The service's tasks that are both desired and observed running, as `id@node`. */
 async function running(peer: Peer, service: string): Promise<string[]> {
   const { items } = await peer.tasks.list({ service })
   const live = items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
@@ -82,58 +82,55 @@ function watchStates(t: Teardown, peer: Peer): { readonly of: (isMeant: (name: s
 const isAway = (words: readonly string[]): boolean => words.some((word) => word.includes('this host slept'))
 const stateOf = async (peer: Peer, name: string): Promise<string> => (await peer.nodes.get(name)).state
 
-t.test(
-  'a worker that slept for longer than it is missed finds out by itself, accuses nobody and keeps what nobody replaced',
-  async (t) => {
-    const town = new Town(t)
-    const first = await town.add({ name: 'm1', availability: 'drain' })
-    const join = await first.invite('worker')
-    await town.add({ name: 'w1', join })
-    await town.add({ name: 'w2', join })
-    const laptop = await Laptop.start(t, { join, labels: { place: 'laptop' } })
-    const { id } = await first.nodes.get('laptop')
-    await first.services.create(sleeper('pinned', onLaptop))
-    await first.services.create(sleeper('spread', { mode: { replicas: 3 } }))
-    await eventually(
-      'all run',
-      async () => (await running(first, 'spread')).length === 3 && (await running(first, 'pinned')).length === 1,
-    )
-    const [pinned, spread] = [await running(first, 'pinned'), await running(first, 'spread')]
-    const elsewhere = spread.filter((task) => !task.endsWith('@laptop'))
-    t.equal(elsewhere.length, 2)
-    const states = watchStates(t, first)
+t.test('a worker suspended until declared down detects the suspension, accuses no peer and keeps unreplaced tasks', async (t) => {
+  const town = new Town(t)
+  const first = await town.add({ name: 'm1', availability: 'drain' })
+  const join = await first.invite('worker')
+  await town.add({ name: 'w1', join })
+  await town.add({ name: 'w2', join })
+  const laptop = await Laptop.start(t, { join, labels: { place: 'laptop' } })
+  const { id } = await first.nodes.get('laptop')
+  await first.services.create(sleeper('pinned', onLaptop))
+  await first.services.create(sleeper('spread', { mode: { replicas: 3 } }))
+  await eventually(
+    'all run',
+    async () => (await running(first, 'spread')).length === 3 && (await running(first, 'pinned')).length === 1,
+  )
+  const [pinned, spread] = [await running(first, 'pinned'), await running(first, 'spread')]
+  const elsewhere = spread.filter((task) => !task.endsWith('@laptop'))
+  t.equal(elsewhere.length, 2)
+  const states = watchStates(t, first)
 
-    const names = [id, laptop.ready.address]
-    town.lose(names)
-    laptop.stop()
-    await eventually('it is missed', async () => (await stateOf(first, 'laptop')) === 'down')
-    await eventually('its share runs elsewhere', async () => {
-      const tasks = await running(first, 'spread')
-      return tasks.length === 3 && tasks.every((task) => !task.endsWith('@laptop'))
-    })
-    const replaced = await running(first, 'spread')
-    laptop.jump({ clock: 'wall', byMs: hourMs })
-    town.heal(names)
-    laptop.goOn()
+  const names = [id, laptop.ready.address]
+  town.lose(names)
+  laptop.stop()
+  await eventually('it is missed', async () => (await stateOf(first, 'laptop')) === 'down')
+  await eventually('its share runs elsewhere', async () => {
+    const tasks = await running(first, 'spread')
+    return tasks.length === 3 && tasks.every((task) => !task.endsWith('@laptop'))
+  })
+  const replaced = await running(first, 'spread')
+  laptop.jump({ clock: 'wall', byMs: hourMs })
+  town.heal(names)
+  laptop.goOn()
 
-    await eventually('it finds out that it slept', async () => isAway(laptop.words))
-    await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
-    await eventually('what was kept for it runs there', async () => (await running(first, 'pinned')).length === 1)
-    t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
-    t.same(await running(first, 'spread'), replaced, 'and what was replaced stays where it is')
-    t.ok(
-      elsewhere.every((task) => replaced.includes(task)),
-      'nobody else’s task was touched',
-    )
-    t.same(
-      states.of((name) => name !== 'laptop').filter((word) => !word.endsWith(' ready')),
-      [],
-      'nobody else was doubted',
-    )
-  },
-)
+  await eventually('it finds out that it slept', async () => isAway(laptop.words))
+  await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
+  await eventually('what was kept for it runs there', async () => (await running(first, 'pinned')).length === 1)
+  t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
+  t.same(await running(first, 'spread'), replaced, 'and what was replaced stays where it is')
+  t.ok(
+    elsewhere.every((task) => replaced.includes(task)),
+    'nobody else’s task was touched',
+  )
+  t.same(
+    states.of((name) => name !== 'laptop').filter((word) => !word.endsWith(' ready')),
+    [],
+    'nobody else was doubted',
+  )
+})
 
-t.test('a leader that slept answers nothing from its past, follows who leads now, and keeps its task', async (t) => {
+t.test('a resumed leader serves no stale read, follows the new leader, and keeps its task', async (t) => {
   const laptop = await Laptop.start(t, { labels: { place: 'laptop' } })
   const join = laptop.ready.invite as string
   const town = new Town(t)
@@ -158,7 +155,7 @@ t.test('a leader that slept answers nothing from its past, follows who leads now
   await eventually('the laptop is missed', async () => (await stateOf(first, 'laptop')) === 'down')
   const leader = first.status().leader
   const states = watchStates(t, first)
-  // Asked while it sleeps: it reads this before it hears from anybody else.
+  // Send the read during the suspension, so that the old leader handles it before any peer's message.
   const reading = client.kv.get('k', { deadlineMs: 20_000 }).then(
     (found) => Buffer.from(found?.value ?? []).toString(),
     (error: unknown) => error,
@@ -182,7 +179,7 @@ t.test('a leader that slept answers nothing from its past, follows who leads now
   t.equal(Buffer.from((await first.kv.get('k'))?.value ?? []).toString(), 'newer')
 })
 
-t.test('clocks of a worker that jump by an hour, ahead and back, cost nobody a task', async (t) => {
+t.test('no task is lost when a worker’s clocks jump an hour ahead and back', async (t) => {
   const town = new Town(t)
   const first = await town.add({ name: 'm1', availability: 'drain' })
   const join = await first.invite('worker')

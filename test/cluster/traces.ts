@@ -1,18 +1,18 @@
-/** Looks for a text that must not be there, however it may be written. */
+/** Searches for a leaked text in several encodings. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Connection, ConnectionUser, Transport } from '../../lib/overlay/transport/index.js'
 
-/** Bytes of the text that are looked for: few enough that no block, line or column ends among them often. */
+/** Length of the prefix searched for. Short enough that block, line or column boundaries rarely split it. */
 const lookedForBytes = 24
 
-/** The beginning of a text as it is, in hex, as lists of numbers, and in base64 wherever in its bytes that began. */
+/** The text's prefix as raw bytes, hex, number lists, and base64 at each alignment. */
 export function tracesOf(text: string): readonly Buffer[] {
   const bytes = Buffer.from(text).subarray(0, lookedForBytes)
   const hex = bytes.toString('hex')
   const base64 = [0, 1, 2].map((shift) => {
     const whole = Buffer.concat([Buffer.alloc(shift), bytes]).toString('base64')
-    // What depends on the bytes around it is left out at both ends.
+    // Drop the characters at both ends that depend on neighbouring bytes.
     return whole.slice(Math.ceil((shift * 8) / 6), Math.floor(((shift + bytes.length) * 8) / 6))
   })
   const texts = [

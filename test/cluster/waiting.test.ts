@@ -2,7 +2,7 @@ import t from 'tap'
 import { inlineDriver, type Peer } from '../../lib/index.js'
 import { eventually, startPeer } from './support.js'
 
-/** A driver whose functions write on for `stopMs` after they were told to stop. */
+/** A driver whose functions keep running for `stopMs` after the stop signal. */
 function slowToStop(running: Set<string>, stopMs: number) {
   return inlineDriver({
     functions: {

@@ -5,7 +5,7 @@ import { connect } from '../../lib/index.js'
 import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
 import { eventually, startPeer, type Teardown } from './support.js'
 
-/** Passes bytes on to an address; `cutAfter` so many more to whoever dialled, the connection ends. The next one is whole again. */
+/** A TCP proxy. `cutAfter(n)` closes the connection after n more bytes to the client. Later connections are unaffected. */
 async function cuttable(t: Teardown, address: string) {
   const [host, port] = address.split(':')
   let left = Number.POSITIVE_INFINITY
@@ -38,16 +38,16 @@ async function cuttable(t: Teardown, address: string) {
   }
 }
 
-t.test('a link that breaks among the changes of one command costs a watch none of them, and repeats none', async (t) => {
+t.test('a watch neither loses nor repeats changes when its link breaks in the middle of a command', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
   const { token, addresses } = parseJoinString(await peer.invite('manager'))
   const between = await cuttable(t, addresses[0] as string)
   const client = await connect(formatJoinString({ token, addresses: [between.address] }))
   t.teardown(() => client.stop())
   const replicas = 1_000
-  const news = client.watch({ kinds: ['task', 'kv'] })[Symbol.asyncIterator]()
-  t.match((await news.next()).value, { type: 'mark' })
-  // A tenth of what is to come, or less.
+  const updates = client.watch({ kinds: ['task', 'kv'] })[Symbol.asyncIterator]()
+  t.match((await updates.next()).value, { type: 'mark' })
+  // Cut after at most a tenth of the expected bytes.
   between.cutAfter(20_000)
   await peer.services.create({
     name: 'many',
@@ -58,7 +58,7 @@ t.test('a link that breaks among the changes of one command costs a watch none o
   await eventually('they are made', async () => (await peer.tasks.list()).items.length === replicas)
   await peer.kv.put('end', '')
   const told: string[] = []
-  for await (const change of { [Symbol.asyncIterator]: () => news }) {
+  for await (const change of { [Symbol.asyncIterator]: () => updates }) {
     if (change.type === 'mark') continue
     if (change.type !== 'set' || change.kind === 'kv') break
     told.push(change.object.id)

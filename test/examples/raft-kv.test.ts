@@ -16,7 +16,7 @@ interface Member {
   readonly kill: () => Promise<void>
 }
 
-t.test('three processes on skein/raft alone: written on one, read on another, and on after the leader is killed', async (t) => {
+t.test('three skein/raft processes replicate writes and continue after the leader is killed', async (t) => {
   const members = await startThree(t, serverFile)
   const [one, two, three] = members as [Member, Member, Member]
 
@@ -122,14 +122,14 @@ async function ok(asked: Promise<Response>): Promise<Response> {
   throw new Error(`${answer.status}: ${await answer.text()}`)
 }
 
-/** Resolves to an answer that refuses; a link that broke is no answer. */
+/** Resolves to an error response. A broken connection does not count as a response. */
 async function refused(asked: Promise<Response>): Promise<Response> {
   const answer = await asked
   if (answer.status >= 500) return answer
   throw new Error(`${answer.status}`)
 }
 
-/** The member that takes a write itself; the others name it. */
+/** Finds the member that accepts a write without redirecting. */
 async function leaderOf(members: readonly Member[]): Promise<Member> {
   for (const member of members) {
     const answer = await fetch(`${member.url}/keys/probe`, { method: 'PUT', body: 'x', redirect: 'manual' })

@@ -1,4 +1,4 @@
-/** Valid messages of every decoder, to be spoilt. */
+/** Valid messages for every decoder, as input for mutation. */
 import fc from 'fast-check'
 import type { EndpointRow } from '../../lib/api/endpoint-rows.js'
 import type { LoadRow, TaskRow } from '../../lib/api/worker-rows.js'
@@ -34,7 +34,7 @@ const confEntry: Entry = {
   index: 7,
 }
 
-/** One of each kind, as peer 2 says it to peer 1 in term 2 of a group of three. */
+/** One message of each type, from peer 2 to peer 1 in term 2 of a group of three. */
 export const raftMessages: readonly Message[] = [
   makeMessage('MsgProp', 2, 1, 0, { entries: [entry(0, 0)] }),
   makeMessage('MsgApp', 2, 1, 2, { index: 5, logTerm: 2, commit: 6, entries: [entry(6), confEntry] }),
@@ -215,7 +215,7 @@ export const handshakeSelf = (side: 'dialler' | 'acceptor'): Self => ({
   admit: () => undefined,
 })
 
-/** Everything that was said in a good handshake, by who heard it. */
+/** The messages of a successful handshake, by receiver. */
 export const handshake: Readonly<Record<'dialler' | 'acceptor', readonly Uint8Array[]>> = recordHandshake()
 
 function recordHandshake(): Record<'dialler' | 'acceptor', readonly Uint8Array[]> {

@@ -1,5 +1,5 @@
-// Whatever a peer, a disk or a user hands in: it decodes, or is refused by a SkeinError. Nothing else is thrown, nothing hangs,
-// no claimed length is believed. Seeded: SKEIN_FUZZ_SEED repeats or varies a run.
+// Every input from a peer, a disk or a user must decode or be refused with a SkeinError. Decoders must not throw anything else,
+// hang, or trust a claimed length. SKEIN_FUZZ_SEED repeats or varies a run.
 import t, { type Test } from 'tap'
 import { readEndpointRow } from '../../lib/api/endpoint-rows.js'
 import { readLoadRow, readTaskRow } from '../../lib/api/worker-rows.js'
@@ -23,7 +23,7 @@ import * as corpus from './corpus.js'
 import { mutateBytes, mutateValue } from './mutate.js'
 
 const seed = Number(process.env.SKEIN_FUZZ_SEED ?? 20_250_101)
-/** What all tests of this file have tried together. */
+/** Total number of inputs tried in this file. */
 let inputs = 0
 
 interface Tally {
@@ -73,7 +73,7 @@ function bytesOf(list: readonly Uint8Array[]): (random: Random) => Uint8Array {
   return (random) => mutateBytes(pick(random, list) as Uint8Array, random, list)
 }
 
-/** Half of them spoilt as bytes, half as values behind `headBytes` bytes that stay. */
+/** Mutates half of the inputs as raw bytes, and half as msgpack values after an unchanged header of `headBytes`. */
 function packedOf(list: readonly Uint8Array[], headBytes = 0): (random: Random) => Uint8Array {
   return (random) => {
     const bytes = pick(random, list) as Uint8Array
@@ -91,7 +91,7 @@ t.test('raft frames', (t) =>
     codes: frameCodes,
     spoil: packedOf(corpus.raftFrames, corpus.head.length),
     use: (input) => {
-      // What is read can be said again: no field holds what the encoder would not know.
+      // A decoded frame must survive encoding again.
       decodeFrame(corpus.head, encodeFrame(corpus.head, decodeFrame(corpus.head, input)))
     },
   }),
@@ -112,7 +112,7 @@ t.test('a raft peer steps, drops or refuses whatever well-formed messages say', 
   const taken = { stepped: 0, dropped: 0 }
   await fuzz(t, {
     times: 20_000,
-    // That the log has lost what was acknowledged is no message's fault: the peer stops, by this error.
+    // A message may imply that the log lost acknowledged entries. The peer then stops with ERR_SKEIN_CORRUPT.
     codes: [...frameCodes, 'ERR_SKEIN_CORRUPT'],
     spoil: (random) => {
       const message = { ...(pick(random, corpus.raftMessages) as Message) } as Record<string, unknown>
@@ -146,7 +146,7 @@ t.test('a raft peer steps, drops or refuses whatever well-formed messages say', 
       else taken.stepped++
       settle(node)
       node.tick()
-      // A new one before this one is lost to terms far ahead, so that others are met in ordinary states.
+      // Replace the node regularly, before mutated terms push it so far ahead that it ignores other messages.
       if (below(random, 5) === 0) nodes[at] = makeNode({ leads: at === 1 })
     },
   })
@@ -213,7 +213,7 @@ t.test('calls', (t) =>
   fuzz(t, { times: 20_000, codes: [badMessage], spoil: packedOf(corpus.rpcMessages), use: (input) => decodeRpc(input) }),
 )
 
-t.test('packets of membership; what is read can be said again', (t) =>
+t.test('membership packets, which can be encoded again once decoded', (t) =>
   fuzz(t, {
     times: 20_000,
     codes: [badMessage],
@@ -239,7 +239,7 @@ t.test('rows of gossip: tasks, load and endpoints', (t) => {
   })
 })
 
-t.test('handshakes: a bad message ends them, and is never an exception', async (t) => {
+t.test('a bad message fails the handshake without throwing', async (t) => {
   const outcomes = { failed: 0, open: 0 }
   for (const side of ['dialler', 'acceptor'] as const) {
     const random = seededRandom(seed)
@@ -280,7 +280,7 @@ t.test('snapshots of the store, whole and cut anywhere', (t) =>
     codes: [badMessage],
     spoil: (random) => {
       const whole = Buffer.from(pick(random, corpus.storeSnapshots) as Uint8Array)
-      // Damage in the strings and blobs at the end of a row often does no harm; that is what passes.
+      // Damage to the strings and blobs at the end of a row is often harmless, so those inputs still decode.
       if (below(random, 10) > 0) return mutateBytes(whole, random, corpus.storeSnapshots)
       return whole
     },
@@ -411,6 +411,6 @@ t.test('a claim of four billion bytes or items takes no memory', async (t) => {
   t.ok(after.arrayBuffers - before.arrayBuffers < 64 * 2 ** 20, 'no buffer of a claimed size was made')
 })
 
-t.test('the inputs tried are the hundred thousand that were promised', async (t) => {
+t.test('at least 100,000 inputs were tried', async (t) => {
   t.ok(inputs >= 100_000, `${inputs} inputs`)
 })

@@ -2,7 +2,7 @@
 import { below, type Random } from '../../lib/base/random.js'
 import { decode, encode } from '../../lib/wire/index.js'
 
-/** Bytes that begin something in MessagePack, at the edges of their kinds. */
+/** MessagePack type bytes at the boundaries of their ranges. */
 const telling = [
   0x00, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2, 0xc4, 0xc6, 0xc7, 0xca, 0xcb, 0xcf, 0xd3, 0xd6, 0xd9, 0xdb,
   0xdc, 0xdd, 0xde, 0xdf, 0xe0, 0xff,
@@ -93,7 +93,7 @@ export function mutateBytes(bytes: Uint8Array, random: Random, others: readonly 
   return mutated
 }
 
-/** MessagePack in which one value has become another, of a wrong kind or out of its range; the form stays whole. */
+/** Replaces one value with a value of the wrong type or range. The result is still valid MessagePack. */
 export function mutateValue(packed: Uint8Array, random: Random): Uint8Array {
   return encode(replaceOne(decode(packed, Number.POSITIVE_INFINITY), random))
 }
@@ -110,7 +110,7 @@ function replaceOne(value: unknown, random: Random): unknown {
 }
 
 function otherThan(value: unknown, random: Random): unknown {
-  // A number that is nearly right goes deeper than one that is absurd.
+  // A nearly correct number gets past more checks than an absurd one.
   if (typeof value === 'number' && below(random, 2) === 0) return value + [1, -1, 1000, 0.5][below(random, 4)]!
   return values[below(random, values.length)]
 }

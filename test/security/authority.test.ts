@@ -32,7 +32,7 @@ const access = await foundAccess(world, random)
 const keys = await makeKeyPair()
 const node = { cluster: world.cluster, role: 'worker', id: 'node00000001' } as const
 
-t.test('nothing secret lies open in the record', async (t) => {
+t.test('the access record contains no plaintext secret', async (t) => {
   const open = Buffer.from(
     JSON.stringify(access, (_, value: unknown) => (value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : value)),
   )
@@ -46,7 +46,7 @@ t.test('nothing secret lies open in the record', async (t) => {
   t.throws(() => tokenSecret(swapped, world, 'worker'), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does one in the place of the other')
 })
 
-t.test('a certificate begins an hour ago and ends when it was told to', async (t) => {
+t.test('a certificate is backdated by an hour and has the requested lifetime', async (t) => {
   const { notBeforeMs, notAfterMs } = readCertificate(issueFrom(access, world, node, keys.publicKey, 90 * dayMs))
   t.equal(notBeforeMs, world.nowMs - 3_600_000)
   t.equal(notAfterMs, world.nowMs + 90 * dayMs)
@@ -57,7 +57,7 @@ t.test('two certificates of the same key differ: their serials are random', asyn
   t.not(one?.x509.serialNumber, two?.x509.serialNumber)
 })
 
-t.test('a token: its own secret passes, and every other is refused by what is wrong with it', async (t) => {
+t.test('the right token secret is accepted, and any other is refused with the reason', async (t) => {
   const secret = tokenSecret(access, world, 'worker')
   t.equal(checkSecret(access, world, 'worker', secret), undefined)
   t.match(checkSecret(access, world, 'manager', secret), {
@@ -96,7 +96,7 @@ t.test('a rotation of the root: one at a time, the new one issues, the old key i
   t.equal((await addRoot(done, world, random)).roots.length, 3)
 })
 
-t.test('a rotation waits for who is up, and for nobody who is down', async (t) => {
+t.test('a rotation waits for live nodes, but not for nodes that are down', async (t) => {
   t.strictSame(rotationStep(access, []), { type: 'idle' })
   const rotating = await addRoot(access, world, random)
   const [fresh, old] = rotating.roots.map(({ certificate }) => ({ key: 'k', root: digestOf(certificate), notAfterMs: 0 }))
@@ -108,11 +108,11 @@ t.test('a rotation waits for who is up, and for nobody who is down', async (t) =
   ] as const
   t.strictSame(rotationStep(rotating, nodes), { type: 'waiting', nodes: ['behind', 'unheard'] })
   t.strictSame(rotationStep(rotating, nodes.slice(0, 1)), { type: 'retire' })
-  t.strictSame(rotationStep(rotating, [nodes[0], nodes[3]]), { type: 'retire' }, 'who is away finds back by itself')
+  t.strictSame(rotationStep(rotating, [nodes[0], nodes[3]]), { type: 'retire' }, 'a node that is down can renew later')
   t.strictSame(rotationStep(retireRoots(rotating), nodes), { type: 'idle' })
 })
 
-t.test('what is sealed opens with its key for its purpose, whole', async (t) => {
+t.test('sealed data opens only if intact, with the right key and purpose', async (t) => {
   const key = makeSealKey()
   const sealed = seal(key, 'this', Buffer.from('plain'))
   t.equal(Buffer.from(unseal(key, 'this', sealed)).toString(), 'plain')

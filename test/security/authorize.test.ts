@@ -7,14 +7,14 @@ import { authorize, authorizeNode, type Identity, type LinkRole, permissions, re
 const roles: readonly LinkRole[] = ['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']
 const allowed = (role: LinkRole, verb: string): boolean => typeof authorize(role, verb) === 'string'
 
-t.test('every verb a peer answers has its row, and there is no row for a verb nobody answers', async (t) => {
+t.test('the permission table lists exactly the verbs that peers handle', async (t) => {
   const handlers = new Map<string, never>()
   installHandlers(handlers as never, {} as never)
   t.strictSame([...handlers.keys()].sort(), Object.keys(permissions).sort())
   for (const verb of [...verbs, ...streamVerbs]) t.ok(permissions[`control.${verb}`], verb)
 })
 
-t.test('what is in no row nobody may, whatever its name', async (t) => {
+t.test('an unlisted verb is denied to every role', async (t) => {
   for (const verb of ['', 'control', 'control.', 'raft.vote', 'constructor', '__proto__', 'control.services.create.x'])
     for (const role of roles) t.match(authorize(role, verb), { code: 'ERR_SKEIN_FORBIDDEN', detail: { role, verb } })
 })
@@ -45,7 +45,7 @@ t.test('a worker’s key reads, uses keys and acts on its own node; it operates 
   t.equal(authorizeNode({ ...self, role: 'manager' }, 'control.nodes.availability', 'node00000002'), undefined)
 })
 
-t.test('an app may no more than a worker, a newcomer may only join, one that returns may only renew', async (t) => {
+t.test('an app has at most a worker’s rights, a newcomer may only join, and a returning node may only renew', async (t) => {
   for (const verb of Object.keys(permissions))
     if (verb.startsWith('control.') && allowed('app', verb)) t.ok(allowed('worker', verb), verb)
   const rights = (role: LinkRole): string[] => Object.keys(permissions).filter((verb) => allowed(role, verb))
@@ -54,19 +54,19 @@ t.test('an app may no more than a worker, a newcomer may only join, one that ret
   t.strictSame(rights('demoted').sort(), ['join.managers', 'join.renew', 'join.trust'])
 })
 
-t.test('who asks by a worker’s directory or join string is told how to ask a manager', async (t) => {
+t.test('the refusal for a client with worker credentials explains how to reach a manager', async (t) => {
   const message =
     /^an app may not call control.nodes.role; a worker’s directory or join string .* --dir of a manager, or by --connect /
   t.match(authorize('app', 'control.nodes.role'), { message })
 })
 
-t.test('an operator operates, and is no peer', async (t) => {
+t.test('an operator may call operator verbs but not peer verbs', async (t) => {
   t.ok(allowed('operator', 'control.services.create'))
   for (const verb of ['session.open', 'raft.snapshot', 'agent.logs', 'join.renew', 'join.join'])
     t.notOk(allowed('operator', verb), verb)
 })
 
-t.test('who is no manager is asked for nothing that its own key would not open', async (t) => {
+t.test('a non-manager is only sent calls that its own key would permit', async (t) => {
   const code = (role: LinkRole, verb: string): string | undefined => refuseToAsk(role, verb, 'operator')?.code
   for (const verb of [...Object.keys(permissions), 'not.there']) t.equal(code('manager', verb), undefined, verb)
   const asked = Object.keys(permissions).filter((verb) => code('worker', verb) === undefined)
@@ -82,7 +82,7 @@ t.test('who is no manager is asked for nothing that its own key would not open',
   for (const role of ['returning', 'demoted'] as const) t.equal(code(role, 'control.status'), 'ERR_SKEIN_NOT_LEADER', role)
 })
 
-t.test('who reached a worker is sent on to a manager only if it may ask one; an app hears that it may not', async (t) => {
+t.test('a caller that reaches a worker is redirected only if a manager would allow the call', async (t) => {
   const verb = 'control.nodes.availability'
   t.match(refuseToAsk('worker', verb, 'operator'), { code: 'ERR_SKEIN_NOT_LEADER', message: /ask by --dir of a manager/ })
   t.match(refuseToAsk('worker', verb, 'app'), { code: 'ERR_SKEIN_FORBIDDEN', message: /^an app may not .* --dir of a manager/ })

@@ -52,7 +52,7 @@ t.test('a root is its own issuer and gives no role', async (t) => {
   t.equal(digestOf(rootDer), createHash('sha256').update(rootDer).digest('hex'))
 })
 
-t.test('a node cannot issue: what it signs is issued by nobody', async (t) => {
+t.test('a certificate signed by a node is not accepted', async (t) => {
   const forged = issueCertificate(
     { name: { cluster, id: subject.id }, keys: nodeKeys },
     { ...subject, role: 'manager' },
@@ -64,7 +64,7 @@ t.test('a node cannot issue: what it signs is issued by nobody', async (t) => {
   t.notOk(isIssuedBy(readCertificate(forged), readCertificate(rootDer)))
 })
 
-t.test('another root of the same name has issued nothing here', async (t) => {
+t.test('a different root with the same name is not accepted as issuer', async (t) => {
   const otherKeys = await makeKeyPair()
   const other = issueRootCertificate({ name: root, keys: otherKeys }, root, otherKeys.publicKey, rootValidity, serial())
   t.notOk(isIssuedBy(readCertificate(nodeDer), readCertificate(other)))
@@ -105,7 +105,7 @@ t.test('validity beyond 2049 is written with four digits of the year', async (t)
   t.equal(read.notAfterMs, late.notAfterMs)
 })
 
-t.test('any serial, time and id survives the way through the certificate', async (t) => {
+t.test('any serial, time and id round-trips through a certificate', async (t) => {
   fc.assert(
     fc.property(
       fc.uint8Array({ minLength: serialBytes, maxLength: serialBytes }),

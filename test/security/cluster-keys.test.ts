@@ -5,7 +5,7 @@ import { TestAuthority } from '../../lib/testing/test-authority.js'
 
 const authority = await TestAuthority.make()
 
-t.test('the record holds keys of datagrams sealed: whoever reads it without the data key learns their ids', async (t) => {
+t.test('without the data key, the record reveals only the ids of datagram keys', async (t) => {
   const world = authority.world(1_000)
   const { keyring } = withNextKeyring(authority.access, world, 0)
   if (keyring === undefined) throw new Error('no keys')

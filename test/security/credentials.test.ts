@@ -5,8 +5,8 @@ interface Native {
   addRootCerts(): void
 }
 
-// Counted from before the module is loaded, since it makes a context as it loads.
-tap.test('no context of a link reads the roots that Node brings along', async (t) => {
+// Start counting before the import, because the module creates a context when it loads.
+tap.test('no TLS context for links loads the roots bundled with Node', async (t) => {
   const native = Object.getPrototypeOf(createSecureContext({ ca: [] }).context) as Native
   const { addRootCerts } = native
   let reads = 0
@@ -28,5 +28,5 @@ tap.test('no context of a link reads the roots that Node brings along', async (t
   t.equal(reads, 0)
 
   createSecureContext()
-  t.equal(reads, 1, 'which counts what it should: a context without a list of its own does read them')
+  t.equal(reads, 1, 'the counter works: a context without a CA list does load the roots')
 })

@@ -37,7 +37,7 @@ t.test('signatures are those of RFC 6979 A.2.5', async (t) => {
   )
 })
 
-t.test('whatever is signed so, Node verifies', async (t) => {
+t.test('Node verifies every deterministic signature', async (t) => {
   fc.assert(
     fc.property(fc.bigInt(1n, p256Order - 1n), fc.uint8Array({ maxLength: 100 }), (scalar, message) => {
       const point = multiple(scalar)
@@ -50,7 +50,7 @@ t.test('whatever is signed so, Node verifies', async (t) => {
   t.pass('50 keys and messages')
 })
 
-t.test('every machine reads the same root, cluster and secret from a founding token, and another one from another', async (t) => {
+t.test('root, cluster and secret are deterministic for a founding token, and differ between tokens', async (t) => {
   const token = makeFoundingToken(seed)
   const [one, other] = [parseToken(token), parseToken(token)]
   t.strictSame(one, other)
@@ -92,7 +92,7 @@ t.test('a founding token mistyped anywhere is refused for the part that is wrong
   }
 })
 
-t.test('who has the token alone believes a node of the cluster it founded, and its secret is the manager’s', async (t) => {
+t.test('a founding token authenticates the nodes of its cluster and carries the manager secret', async (t) => {
   const before = foundingRoot(seed)
   const world = { cluster: before.cluster, dataKey: makeSealKey(), nowMs }
   const access = await foundAccess(world, seededRandom(1), before)
@@ -102,7 +102,7 @@ t.test('who has the token alone believes a node of the cluster it founded, and i
   const trust = trustOf(before.cluster, access)
   const chain = [...trust.roots, ...trust.crosses]
   const { root: digest, secret } = parseToken(makeFoundingToken(seed))
-  // The pinned root travels with the others of the cluster.
+  // The pinned root is sent along with the cluster's other roots.
   const seen = identify({ type: 'pin', digest }, { certificate, chain: [...chain, ...trust.retired] }, 'acceptor', nowMs)
   t.equal(seen.role, 'manager')
   t.equal(checkSecret(access, world, 'manager', secret), undefined)

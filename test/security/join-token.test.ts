@@ -21,7 +21,7 @@ const text = formatToken(token)
 
 const checksum = text.slice(-4)
 
-t.test('a token says the digest of its root, its role and secret, and a checksum', async (t) => {
+t.test('a token contains the root digest, role, secret and a checksum', async (t) => {
   t.equal(text, `SKN-1-${digest}-w${secret}${checksum}`)
   t.match(checksum, /^[0-9a-z]{4}$/)
   t.strictSame(parseToken(text), token)
@@ -79,7 +79,7 @@ t.test('a second join string behind the first is not repeated in the error, howe
   }
 })
 
-t.test('a join string may come in capitals, or without any', async (t) => {
+t.test('a join string is accepted in upper or lower case', async (t) => {
   const founding = makeFoundingToken()
   for (const each of [text, founding]) {
     const whole = `skein://${each}@a:1`

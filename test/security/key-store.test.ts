@@ -42,7 +42,7 @@ t.test('keys come back as they were written, readable by their owner alone', asy
   t.equal(await store.isLocked(), false)
 })
 
-t.test('with a passphrase nothing lies open, and nothing opens without it', async (t) => {
+t.test('keys with a passphrase are encrypted and cannot be read without it', async (t) => {
   const dir = t.testdir()
   const store = new KeyStore(dir)
   await store.setPassphrase('correct horse')
@@ -62,7 +62,7 @@ t.test('with a passphrase nothing lies open, and nothing opens without it', asyn
   t.strictSame(plain(await new KeyStore(dir).read(undefined)), plain(stored), 'unlocked')
 })
 
-t.test('an empty passphrase is none: it is refused, and nothing is written', async (t) => {
+t.test('an empty passphrase is refused, and nothing is written', async (t) => {
   const store = new KeyStore(t.testdir())
   await t.rejects(store.setPassphrase(''), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'passphrase' } })
   t.equal(await store.read(undefined), undefined)

@@ -7,7 +7,7 @@ const sealing = { cluster: 'cluster00001', dataKey: makeSealKey() }
 const refused = { code: 'ERR_SKEIN_CORRUPT', message: /^a test cannot be opened: .*join again as a new node/ }
 const place = Buffer.from('here')
 
-t.test('what one process sealed every other with the data key opens, and it is 41 bytes longer', (t) => {
+t.test('any process with the data key opens a sealed record, and sealing adds 41 bytes', (t) => {
   const [ours, theirs] = [new RecordSealer('raft log', sealing), new RecordSealer('raft log', sealing)]
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ maxLength: 40 }), (plain, where) => {
@@ -20,7 +20,7 @@ t.test('what one process sealed every other with the data key opens, and it is 4
   t.end()
 })
 
-t.test('any changed bit, any cut, another place, purpose, cluster or key: it does not open', (t) => {
+t.test('a record fails to open if altered or truncated, or with the wrong place, purpose, cluster or key', (t) => {
   const sealer = new RecordSealer('raft log', sealing)
   const sealed = sealer.seal(Buffer.from('a command of some length'), place)
   fc.assert(
@@ -54,7 +54,7 @@ t.test('no two seals share salt and counter: not in one process, not in two', (t
   t.end()
 })
 
-t.test('records by more processes than keys are remembered open all the same, in any order', (t) => {
+t.test('records open in any order, even with more sealers than cached keys', (t) => {
   const records = Array.from({ length: 600 }, (_, n) => new RecordSealer('tables', sealing).seal(Buffer.from(`record ${n}`)))
   const reader = new RecordSealer('tables', sealing)
   for (const at of [...records.keys(), ...[...records.keys()].reverse(), 3, 599, 3])
@@ -62,7 +62,7 @@ t.test('records by more processes than keys are remembered open all the same, in
   t.end()
 })
 
-t.test('nothing that is encoded looks sealed, and a command written open opens as it is', (t) => {
+t.test('no encoded value looks sealed, and an unsealed command passes through unchanged', (t) => {
   fc.assert(fc.property(fc.jsonValue(), (value) => !isSealed(encode(value))))
   const [log, command] = [new LogSealing(sealing), encode({ requestId: 'r', atMs: 1, by: 'me', ops: [] })]
   t.equal(log.open(command, 7), command)

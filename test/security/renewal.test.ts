@@ -6,7 +6,7 @@ const hourMs = 3_600_000
 const lifeMs = 90 * 24 * hourMs
 const validity = { notBeforeMs: 0, notAfterMs: lifeMs }
 
-t.test('a renewal lies between 50 and 80 % of the life, wherever chance puts it', async (t) => {
+t.test('renewal always falls between 50 and 80 % of the lifetime', async (t) => {
   fc.assert(
     fc.property(
       fc.integer({ min: hourMs, max: 10 * lifeMs }),
@@ -20,7 +20,7 @@ t.test('a renewal lies between 50 and 80 % of the life, wherever chance puts it'
   t.equal(renewalAtMs(validity, 0), lifeMs / 2)
 })
 
-t.test('before it is due the wait ends at that moment, and is never longer than a minute: clocks are set', async (t) => {
+t.test('the delay ends when renewal is due, and never exceeds a minute', async (t) => {
   t.equal(renewalDelayMs(validity, 0, 0, 0), 60_000)
   t.equal(renewalDelayMs(validity, 0, lifeMs / 2 - 5, 0), 5)
   t.equal(renewalDelayMs(validity, 0, lifeMs / 2, 0), 0)
@@ -41,7 +41,7 @@ t.test('a clock that jumps an hour either way moves the renewal by no more than 
   }
 })
 
-t.test('after failures it waits longer and longer, yet tries many times before the end', async (t) => {
+t.test('failed renewals back off, but are retried several times before expiry', async (t) => {
   for (const life of [hourMs, 24 * hourMs, lifeMs]) {
     const span = { notBeforeMs: 0, notAfterMs: life }
     let now = 0.8 * life

@@ -11,7 +11,7 @@ t.test('a sealed secret opens again and shows nothing of its value', async (t) =
   t.notSame(sealSecret('secret000001', data, world), sealed, 'never twice the same')
 })
 
-t.test('under another id, cluster or key it does not open, nor when one bit of it changed', async (t) => {
+t.test('a secret fails to open with the wrong id, cluster or key, or with a flipped bit', async (t) => {
   const sealed = sealSecret('secret000001', data, world)
   const refused = { code: 'ERR_SKEIN_CORRUPT' }
   t.throws(() => openSecret({ id: 'secret000002', sealed }, world), refused)

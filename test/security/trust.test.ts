@@ -41,7 +41,7 @@ t.test('a certificate of the cluster says who its holder is', async (t) => {
   t.match(judge(trust, make('app')), { node: '', role: 'app' })
 })
 
-t.test('none is a newcomer to who accepts, and nobody to who dials', async (t) => {
+t.test('a dialler without a certificate is a newcomer, and an acceptor without one is refused', async (t) => {
   t.strictSame(judge(trust, authority.newcomer()), { node: '', role: 'newcomer', cluster: 'cluster00001', key: '' })
   t.throws(() => judge(trust, authority.newcomer(), 'acceptor'), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -53,7 +53,7 @@ t.test('none is a newcomer to who accepts, and nobody to who dials', async (t) =
   })
 })
 
-t.test('a token’s bearer believes whom the pinned root has issued, and nobody else', async (t) => {
+t.test('a token holder trusts only certificates from the pinned root', async (t) => {
   t.match(judge(authority.pin, make('manager'), 'acceptor'), { role: 'manager', cluster: 'cluster00001' })
   const other = await TestAuthority.make('cluster00001') // of the same name, and another key
   t.throws(() => judge(authority.pin, other.credentials('manager', 'node00000001'), 'acceptor'), {
@@ -68,12 +68,12 @@ t.test('a token’s bearer believes whom the pinned root has issued, and nobody 
   )
 })
 
-t.test('a client takes no links', async (t) => {
+t.test('a client certificate cannot accept links', async (t) => {
   for (const role of ['operator', 'app'] as const)
     t.throws(() => judge(trust, make(role), 'acceptor'), { code: 'ERR_SKEIN_BAD_CERTIFICATE', detail: { reason: 'wrong-role' } })
 })
 
-t.test('a root is no peer, and a node issues nothing', async (t) => {
+t.test('a root cannot act as a peer, and a node cannot issue certificates', async (t) => {
   const [root] = trust.type === 'roots' ? trust.roots : []
   t.throws(() => identify(trust, { certificate: root, chain: [] }, 'dialler', nowMs), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
@@ -81,7 +81,7 @@ t.test('a root is no peer, and a node issues nothing', async (t) => {
   })
 })
 
-t.test('expired, not yet valid, of another cluster: each by its name, with what to do', async (t) => {
+t.test('expired, not yet valid and foreign certificates each get their own error and remedy', async (t) => {
   t.throws(() => judge(trust, make('worker', 'node00000001', 91 * dayMs)), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'expired' },
@@ -99,7 +99,7 @@ t.test('expired, not yet valid, of another cluster: each by its name, with what 
   })
 })
 
-t.test('a clock a day behind the issuer’s or hours ahead of it still believes it', async (t) => {
+t.test('a certificate is accepted with a clock a day behind the issuer’s or hours ahead', async (t) => {
   const fresh = make('worker')
   t.match(judge(trust, fresh, 'dialler', nowMs - 24 * hourMs + 1000), { role: 'worker' })
   t.match(judge(trust, fresh, 'dialler', nowMs + 9 * hourMs), { role: 'worker' })
@@ -139,82 +139,84 @@ t.test('junk in place of a certificate or its chain is refused by name', async (
   )
 })
 
-t.test(
-  'of what a retired root issued only a manager’s key that is on record counts as before, and its hour still ends',
-  async (t) => {
-    const rotating = await TestAuthority.make('cluster00003')
-    const [manager, worker] = [rotating.credentials('manager', 'sleptmanager'), rotating.credentials('worker', 'sleptworker0')]
-    const operator = rotating.credentials('operator', 'someoperator')
-    rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), seededRandom(4)))
-    const key = manager.certificate?.fingerprint
-    const asked: string[] = []
-    const records = (node: string, shownKey: string): boolean => {
-      asked.push(node)
-      return shownKey === key
-    }
-    const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
-      identify(rotating.trust, shown(who), 'dialler', atMs, isOnRecord)
-    t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
-    t.match(
-      meet(manager, () => false),
-      { role: 'returning' },
-      'another key is on record: the root’s may be in wrong hands',
-    )
-    t.match(meet(worker), { role: 'returning' }, 'no quorum needs a worker')
-    t.match(meet(operator), { node: '', role: 'returning' })
-    t.strictSame(asked, ['sleptmanager'])
-    t.throws(() => meet(manager, records, nowMs + 91 * dayMs), {
-      code: 'ERR_SKEIN_BAD_CERTIFICATE',
-      detail: { reason: 'expired' },
-    })
-  },
-)
+t.test('under a retired root, only a manager whose key is on record keeps its role, until its certificate expires', async (t) => {
+  const rotating = await TestAuthority.make('cluster00003')
+  const [manager, worker] = [rotating.credentials('manager', 'sleptmanager'), rotating.credentials('worker', 'sleptworker0')]
+  const operator = rotating.credentials('operator', 'someoperator')
+  rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), seededRandom(4)))
+  const key = manager.certificate?.fingerprint
+  const asked: string[] = []
+  const records = (node: string, shownKey: string): boolean => {
+    asked.push(node)
+    return shownKey === key
+  }
+  const meet = (who: Credentials, isOnRecord = records, atMs = nowMs) =>
+    identify(rotating.trust, shown(who), 'dialler', atMs, isOnRecord)
+  t.match(meet(manager), { node: 'sleptmanager', role: 'manager', key })
+  t.match(
+    meet(manager, () => false),
+    { role: 'returning' },
+    'another key is on record: the root’s may be in wrong hands',
+  )
+  t.match(meet(worker), { role: 'returning' }, 'no quorum needs a worker')
+  t.match(meet(operator), { node: '', role: 'returning' })
+  t.strictSame(asked, ['sleptmanager'])
+  t.throws(() => meet(manager, records, nowMs + 91 * dayMs), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'expired' },
+  })
+})
 
-t.test(
-  'an operator’s certificate counts while its root is the newest that the judge knows, everybody else’s while it is trusted',
-  async (t) => {
-    const rotating = await TestAuthority.make('cluster00004')
-    const make = () => ({
-      operator: rotating.credentials('operator', 'someoperator'),
-      app: rotating.credentials('app', 'someapp00000'),
-      worker: rotating.credentials('worker', 'someworker00'),
-      manager: rotating.credentials('manager', 'somemanager0'),
-    })
-    const [before, old] = [rotating.trust, make()]
-    rotating.access = await addRoot(rotating.access, rotating.world(), seededRandom(6))
-    const [during, fresh] = [rotating.trust, make()]
-    rotating.access = retireRoots(rotating.access)
-    const { trust: after } = rotating
-    const roles = (by: Trust, who: ReturnType<typeof make>): string =>
-      [who.operator, who.app, who.worker, who.manager].map((each) => judge(by, each).role).join(' ')
-    const all = 'operator app worker manager'
-    t.equal(roles(before, old), all)
-    t.equal(roles(before, fresh), all, 'who has not heard of the new root believes by the cross')
-    t.equal(roles(during, old), 'returning app worker manager')
-    t.equal(roles(during, fresh), all)
-    t.equal(roles(after, old), 'returning returning returning returning')
-    t.equal(roles(after, fresh), all)
-  },
-)
+t.test('an operator certificate needs the newest known root, and other certificates need any trusted root', async (t) => {
+  const rotating = await TestAuthority.make('cluster00004')
+  const make = () => ({
+    operator: rotating.credentials('operator', 'someoperator'),
+    app: rotating.credentials('app', 'someapp00000'),
+    worker: rotating.credentials('worker', 'someworker00'),
+    manager: rotating.credentials('manager', 'somemanager0'),
+  })
+  const [before, old] = [rotating.trust, make()]
+  rotating.access = await addRoot(rotating.access, rotating.world(), seededRandom(6))
+  const [during, fresh] = [rotating.trust, make()]
+  rotating.access = retireRoots(rotating.access)
+  const { trust: after } = rotating
+  const roles = (by: Trust, who: ReturnType<typeof make>): string =>
+    [who.operator, who.app, who.worker, who.manager].map((each) => judge(by, each).role).join(' ')
+  const all = 'operator app worker manager'
+  t.equal(roles(before, old), all)
+  t.equal(roles(before, fresh), all, 'a peer without the new root uses the cross-certificate')
+  t.equal(roles(during, old), 'returning app worker manager')
+  t.equal(roles(during, fresh), all)
+  t.equal(roles(after, old), 'returning returning returning returning')
+  t.equal(roles(after, fresh), all)
+})
 
-t.test('through a root rotation everybody finds everybody, and after it the old root gives nothing but a renewal', async (t) => {
+t.test('all peers trust each other during a root rotation, and afterwards the old root only permits renewal', async (t) => {
   const rotating = await TestAuthority.make('cluster00002')
   const random = seededRandom(3)
   const sleeper = rotating.credentials('worker', 'sleepingnode')
   const oldTrust = rotating.trust
   rotating.access = await addRoot(rotating.access, rotating.world(), random)
   const early = rotating.credentials('manager', 'earlierenews')
-  t.match(judge(rotating.trust, sleeper), { node: 'sleepingnode', role: 'worker' }, 'the new world believes the old certificate')
+  t.match(
+    judge(rotating.trust, sleeper),
+    { node: 'sleepingnode', role: 'worker' },
+    'the new trust data accepts the old certificate',
+  )
   t.match(
     judge(oldTrust, early, 'acceptor'),
     { node: 'earlierenews', role: 'manager' },
-    'the old world believes the new one, by the cross',
+    'the old trust data accepts the new certificate through the cross-certificate',
   )
   rotating.access = retireRoots(rotating.access)
   const late = rotating.credentials('manager', 'laterrenewed')
   t.match(judge(rotating.trust, sleeper), { node: 'sleepingnode', role: 'returning' })
-  t.match(judge(oldTrust, late, 'acceptor'), { node: 'laterrenewed', role: 'manager' }, 'who slept finds back by the cross')
-  // It sleeps on: through two more rotations.
+  t.match(
+    judge(oldTrust, late, 'acceptor'),
+    { node: 'laterrenewed', role: 'manager' },
+    'a node that was offline uses the cross-certificate',
+  )
+  // The node misses two more rotations.
   for (let turn = 0; turn < 2; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
   t.match(judge(oldTrust, rotating.credentials('manager', 'laterrenewed'), 'acceptor'), { role: 'manager' }, 'by three crosses')
   t.match(judge(rotating.trust, sleeper), { role: 'returning' })
@@ -223,7 +225,7 @@ t.test('through a root rotation everybody finds everybody, and after it the old 
     code: 'ERR_SKEIN_BAD_CERTIFICATE',
     detail: { reason: 'unknown-root' },
   })
-  // Beyond what is kept it is a stranger.
+  // Once its root is no longer kept, the node is refused.
   for (let turn = 0; turn < 3; turn++) rotating.access = retireRoots(await addRoot(rotating.access, rotating.world(), random))
   t.throws(() => judge(rotating.trust, sleeper), {
     code: 'ERR_SKEIN_BAD_CERTIFICATE',

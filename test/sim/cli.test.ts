@@ -31,7 +31,7 @@ t.test('a seed that fails is named with its step and claim and a shorter run, an
   t.end()
 })
 
-t.test('a traced seed tells every event, the same each time', (t) => {
+t.test('a trace prints every event and is reproducible', (t) => {
   const argv = ['--seed', '4', '--events', '100', '--trace']
   const { code, out } = sim(argv)
   t.equal(code, 0)
@@ -47,7 +47,7 @@ t.test('a wrong argument is named, and the code is 2', (t) => {
   t.end()
 })
 
-t.test('the program prints what the function says and exits with its code', (t) => {
+t.test('the program prints the output of runCli and exits with its code', (t) => {
   const main = fileURLToPath(new URL('../../lib/sim/main.js', import.meta.url))
   const run = (...args: readonly string[]) => spawnSync(process.execPath, [main, ...args], { encoding: 'utf8' })
   t.match(run('--seeds', '1', '--events', '100'), { status: 0, stdout: /^1 seeds from 1 held/, stderr: '' })

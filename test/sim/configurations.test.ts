@@ -30,7 +30,7 @@ t.test('quorums meet when one voter changes or both halves decide, and not when 
   t.end()
 })
 
-t.test('a configuration in which a learner votes, or that leaves what it is not in, is at fault', (t) => {
+t.test('a configuration is invalid if a learner votes, or if it auto-leaves without being joint', (t) => {
   t.equal(configFault({ ...none, voters: [1], learners: [2] }), undefined)
   t.match(configFault({ ...none, voters: [1], learners: [1] }), /learner and voter/)
   t.match(configFault({ ...none, voters: [1], votersOutgoing: [2], learnersNext: [3] }), /no outgoing voter/)

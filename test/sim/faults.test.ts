@@ -1,4 +1,4 @@
-/** Proof that a kind of fault matters: a lie that is noticed with that kind alone, and is not noticed without it. */
+/** Proves that each kind of fault matters: an injected bug is caught with that fault and missed without it. */
 import t from 'tap'
 import { type MemoryStorageStart, type Message, type Moment, RawNode } from '../../lib/raft/core/index.js'
 import { type Ingredient, ingredients, type SimCoreConfig, type SimOptions, type SimPlan, simulate } from '../../lib/sim/index.js'
@@ -8,14 +8,14 @@ interface Lie extends Pick<SimOptions, 'hooks' | 'adjust'> {
   readonly needs: Ingredient
   /** Default: 100 seeds of 800 events. */
   readonly runs?: { readonly seeds: number; readonly eventsMax: number }
-  /** What else is in the run, with and without that kind. */
+  /** The other ingredients, present in both runs. */
   readonly among: readonly Ingredient[]
 }
 
 const SEEDS = 100
 const TICK = 10
 const EVENTS = 800
-/** A leader has to fall asleep, and another to be elected, and that more than once. */
+/** Long enough for a leader to be paused and replaced several times. */
 const longRuns = { seeds: 150, eventsMax: 3_000 }
 
 /** Takes a vote of an earlier term for one of this term. */
@@ -26,7 +26,7 @@ class CountsOldVotes extends RawNode {
   }
 }
 
-/** Believes an acknowledgement only as far as everybody has acknowledged: safe, and stuck as soon as one is away. */
+/** Caps each acknowledgement at the lowest of all followers. This is safe, but stalls as soon as one follower is down. */
 class WaitsForEverybody extends RawNode {
   readonly #acknowledged = new Map<number, number>()
   #term = 0
@@ -92,7 +92,7 @@ const lies: readonly Lie[] = [
     among: ['lease-read', 'partition', 'transfer'],
     adjust: trusting,
     runs: longRuns,
-    // Whose clock is wrong at all has one that is much too slow.
+    // If node 1's clock is skewed at all, make it far too slow.
     hooks: { tickLength: (planned, node) => (node === 1 && planned !== TICK ? 4 * TICK : planned) },
   },
   {
@@ -150,7 +150,7 @@ function nodes(createCore: (config: SimCoreConfig) => RawNode): NonNullable<SimO
   return { createCore }
 }
 
-/** Three nodes that trust their clocks, in a quick world. */
+/** Three nodes with leases and short delays. */
 function trusting(plan: SimPlan): SimPlan {
   if (plan.core.votePromise === 0) return { ...plan, eventsMax: 1 }
   return {
@@ -210,7 +210,7 @@ function runWith(
 }
 
 for (const lie of lies) {
-  t.test(`${lie.name} is found out by '${lie.needs}' and by nothing else`, (t) => {
+  t.test(`${lie.name} is caught only with '${lie.needs}'`, (t) => {
     const found = runWith([...lie.among, lie.needs], lie)
     t.ok(found.noticed > 0, `${found.noticed} seeds`)
     t.comment(found.words)
@@ -220,10 +220,10 @@ for (const lie of lies) {
   })
 }
 
-t.test('honest nodes pass where the lies do not', (t) => {
+t.test('correct nodes pass the runs that the injected bugs fail', (t) => {
   for (const { hooks, ...honest } of lies) {
     const { needs, among } = honest
-    t.ok(hooks, 'there is a lie to leave out')
+    t.ok(hooks, 'there is an injected bug to omit')
     const { words } = runWith([...among, needs], honest)
     t.equal(words, '', needs)
   }

@@ -4,7 +4,7 @@ import { type RunCounts, type SimOptions, simulate } from '../../lib/sim/index.j
 export const seedsTotal = Number(process.env.SKEIN_SIM_SEEDS ?? 10_000)
 export const firstSeed = Number(process.env.SKEIN_SIM_FROM ?? 1)
 
-/** What a set of runs amounts to. `failures` name seed, step and claim, and how to see each again. */
+/** Summary of a set of runs. Each failure gives the seed, step and invariant, and how to replay it. */
 export interface Tally {
   readonly failures: readonly string[]
   readonly events: number
@@ -39,7 +39,7 @@ export function runAll(runs: Iterable<SimOptions>): Tally {
   return { failures, events, counts }
 }
 
-/** One seed in eight has a run of the usual length; what the others lack in length they make up for in number. */
+/** One seed in eight runs at full length. The others are short, so that more seeds fit. */
 const LONG_EVERY = 8
 const SHORT_EVENTS = 500
 

@@ -47,7 +47,7 @@ t.test('a register that does one thing at a time is linearizable', async (t) => 
   t.match(checkHistory(history), { outcome: 'linearizable', operations: 6, keys: 1 })
 })
 
-t.test('what overlaps may happen in either order, but everybody sees the same one', async (t) => {
+t.test('overlapping operations may take either order, but all clients see the same order', async (t) => {
   const writes = [put('a', 'x', [0, 10]), put('b', 'y', [0, 10])]
   t.equal(checkHistory([...writes, get('c', 'x', [11, 12])]).outcome, 'linearizable')
   t.equal(checkHistory([...writes, get('c', 'y', [11, 12])]).outcome, 'linearizable')
@@ -120,13 +120,13 @@ t.test('unknown compare-and-sets may build on each other', async (t) => {
   )
 })
 
-t.test('of several bad keys the shortest story is told', async (t) => {
+t.test('the shortest counterexample is reported when several keys fail', async (t) => {
   const long = [put('a', 'x', [0, 1]), put('a', 'y', [2, 3]), put('a', 'z', [4, 5]), get('a', 'x', [6, 7])]
   const short = [get('a', 'ghost', [0, 1])].map((operation) => ({ ...operation, key: 'short' }))
   t.equal(violation(checkHistory([...long, ...short])).key, 'short')
 })
 
-t.test('a history survives its file; a bad line is refused by its number', async (t) => {
+t.test('a history round-trips through its file, and a bad line is refused by number', async (t) => {
   const history = [
     put('a', 'x', [0, 1]),
     unknown(cas('a', null, 7, [2, 3])),
@@ -159,7 +159,7 @@ t.test('a history survives its file; a bad line is refused by its number', async
   t.throws(() => checkHistory(history, { statesMax: 0 }), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'statesMax' } })
 })
 
-// --- against chance
+// --- randomized tests
 
 type Act = { readonly kind: 'put' | 'get' | 'cas'; readonly guess: number; readonly unknownOutcome: boolean }
 
@@ -181,7 +181,7 @@ function recordRegister(seed: number, clients: number, operations: number, value
       guess: random(),
       unknownOutcome: random() < 0.1,
     }
-    // Whoever does not learn the outcome goes on at once; the effect may come long after.
+    // A client with an unknown outcome continues at once. The effect may come much later.
     freeAtUs[client] = returnUs + 1
     const lateUs = act.unknownOutcome ? effectUs + random() * 200 : effectUs
     return {
@@ -234,7 +234,7 @@ t.test('whatever an atomic register answered is accepted', async (t) => {
   t.doesNotThrow(() => fc.assert(property, fewRuns))
 })
 
-t.test('with one read changed to what it can never have been, it is refused', async (t) => {
+t.test('a history with one impossible read is refused', async (t) => {
   const property = fc.property(
     anySeed,
     fc.integer({ min: 1, max: 8 }),
@@ -255,7 +255,7 @@ t.test('with one read changed to what it can never have been, it is refused', as
   t.doesNotThrow(() => fc.assert(property, fewRuns))
 })
 
-t.test('on tiny histories it says what trying every order says', async (t) => {
+t.test('the checker agrees with brute force on tiny histories', async (t) => {
   const operation = fc
     .record({
       client: fc.constant('c'),

@@ -1,4 +1,4 @@
-/** Proof that the simulation can fail: each lie of a node, disk or network breaks a claim, and the check of that claim says so. */
+/** Proves that the simulation can fail: each bug injected into a node, disk or network is caught by the expected check. */
 import t from 'tap'
 import {
   type MemoryStorageStart,
@@ -27,11 +27,11 @@ import { younger } from './raft-seeds.js'
 interface Mutant extends Omit<SimOptions, 'seed'> {
   readonly name: string
   readonly breaks: CheckName
-  /** Broken in a group to which only this happens. */
+  /** Run the failover simulation with only this incident. */
   readonly incident?: Incident
-  /** The first seed to look at, 1 unless given: of a lie that few runs notice. */
+  /** The first seed to try, for a bug that few runs catch. Default 1. */
   readonly from?: number
-  /** Seeds within which the lie must be noticed. */
+  /** The bug must be caught within this number of seeds. */
   readonly within: number
 }
 
@@ -40,7 +40,7 @@ function nodes(create: (config: SimCoreConfig) => RawNode): SimHooks {
   return { createCore: create }
 }
 
-/** Applies `change` to what leaves a node, also behind a write. */
+/** Applies `change` to every outgoing message, including responses attached to a write. */
 function outgoing(ready: Ready, change: (message: Message) => Message): Ready {
   const messages = ready.messages.map((message) => {
     if (message.responses.length === 0) return change(message)
@@ -407,7 +407,7 @@ for (const { name, breaks, from = 1, within, incident, ...options } of mutants) 
   })
 }
 
-t.test('every claim is broken by some lie', (t) => {
+t.test('every invariant is violated by some injected bug', (t) => {
   t.same([...new Set(mutants.map(({ breaks }) => breaks))].sort(), Object.keys(claims).sort())
   t.end()
 })

@@ -1,14 +1,14 @@
 import type { Ingredient, SimOptions } from '../../lib/sim/index.js'
 
 /**
- * Seeds worth keeping whatever range a run takes: those that failed, and those that catch a mistake when it is put into the
- * core. Each says which. A change of how plans are drawn gives a seed another run; then look for new ones.
+ * Regression seeds: each once failed or catches a specific bug in the core. Changing how plans are generated changes every seed's
+ * run, so new seeds must then be found.
  */
 export interface KnownSeed extends Pick<SimOptions, 'seed' | 'eventsMax' | 'without'> {
   readonly was: string
 }
 
-/** Faults younger than the seeds below: without them these seeds give the runs that they are kept for. */
+/** Faults added after the seeds below were found. Omitting them reproduces the original runs. */
 export const younger: readonly Ingredient[] = [
   'stall',
   'sync-failure',

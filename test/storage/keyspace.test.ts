@@ -7,7 +7,7 @@ const text = fc.string({ unit: 'grapheme-composite' })
 const number = fc.oneof(fc.nat(300), fc.maxSafeInteger().map(Math.abs))
 const parts = fc.array(fc.oneof(text, number), { maxLength: 4 })
 
-t.test('any parts come back from their key', async (t) => {
+t.test('any parts round-trip through a key', async (t) => {
   fc.assert(fc.property(parts, (list) => t.strictSame(readKey(makeKey(...list)), list)))
 })
 
@@ -38,7 +38,7 @@ t.test('a prefix of ff bytes only has no upper end', async (t) => {
   t.strictSame(prefixRange(Uint8Array.of(1, 0xff)).lt, Uint8Array.of(2))
 })
 
-t.test('bytes that are no key are refused or read, never more', async (t) => {
+t.test('arbitrary bytes are either parsed as a key or refused cleanly', async (t) => {
   let refused = 0
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {

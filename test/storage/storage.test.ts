@@ -101,46 +101,43 @@ t.test('a damaged database is refused, not emptied', async (t) => {
   await t.rejects(LevelStorage.open(dir), { code: /ERR_SKEIN_(CORRUPT|DIR_UNUSABLE)/ })
 })
 
-t.test(
-  'a damaged database is emptied for an owner who can fill it again, and says so until the owner has done that',
-  async (t) => {
-    const dir = join(t.testdir(), 'db')
-    const key = Uint8Array.of(1)
-    const before = await LevelStorage.open(dir, { whenDamaged: 'empty' })
-    t.equal(await before.get(emptiedKey), undefined, 'a new one has lost nothing')
-    await before.batch([{ type: 'put', key, value: key }], { sync: true })
-    await before.close()
-    for (const damage of [
-      () => writeFileSync(join(dir, 'CURRENT'), 'no such manifest\n'),
-      () => rmSync(join(dir, 'CURRENT')),
-      () => {
-        for (const name of readdirSync(dir)) if (/ldb|log$/.test(name)) truncateSync(join(dir, name), 0)
-      },
-    ]) {
-      damage()
-      const storage = await LevelStorage.open(dir, { whenDamaged: 'empty' })
-      t.same([await storage.get(key), (await storage.get(emptiedKey))?.length], [undefined, 0])
-      await t.rejects(
-        LevelStorage.open(dir, { whenDamaged: 'empty' }),
-        { code: 'ERR_SKEIN_DIR_IN_USE' },
-        'what is held is left alone',
-      )
-      await storage.batch(
-        [
-          { type: 'delete', key: emptiedKey },
-          { type: 'put', key, value: key },
-        ],
-        { sync: true },
-      )
-      await storage.close()
-      const again = await LevelStorage.open(dir, { whenDamaged: 'empty' })
-      t.same([(await again.get(key))?.length, await again.get(emptiedKey)], [1, undefined])
-      await again.close()
-    }
-  },
-)
+t.test('with whenDamaged: empty, a damaged database is emptied and stays marked until its owner clears the mark', async (t) => {
+  const dir = join(t.testdir(), 'db')
+  const key = Uint8Array.of(1)
+  const before = await LevelStorage.open(dir, { whenDamaged: 'empty' })
+  t.equal(await before.get(emptiedKey), undefined, 'a new one has lost nothing')
+  await before.batch([{ type: 'put', key, value: key }], { sync: true })
+  await before.close()
+  for (const damage of [
+    () => writeFileSync(join(dir, 'CURRENT'), 'no such manifest\n'),
+    () => rmSync(join(dir, 'CURRENT')),
+    () => {
+      for (const name of readdirSync(dir)) if (/ldb|log$/.test(name)) truncateSync(join(dir, name), 0)
+    },
+  ]) {
+    damage()
+    const storage = await LevelStorage.open(dir, { whenDamaged: 'empty' })
+    t.same([await storage.get(key), (await storage.get(emptiedKey))?.length], [undefined, 0])
+    await t.rejects(
+      LevelStorage.open(dir, { whenDamaged: 'empty' }),
+      { code: 'ERR_SKEIN_DIR_IN_USE' },
+      'what is held is left alone',
+    )
+    await storage.batch(
+      [
+        { type: 'delete', key: emptiedKey },
+        { type: 'put', key, value: key },
+      ],
+      { sync: true },
+    )
+    await storage.close()
+    const again = await LevelStorage.open(dir, { whenDamaged: 'empty' })
+    t.same([(await again.get(key))?.length, await again.get(emptiedKey)], [1, undefined])
+    await again.close()
+  }
+})
 
-t.test('a full disk is named as such, whoever says it', (t) => {
+t.test('a full disk is recognized from both Node and LevelDB errors', (t) => {
   const refused = Object.assign(new Error('ENOSPC: no space left on device, mkdir'), { code: 'ENOSPC' })
   const level = new Error('IO error: /data/db/000005.log: No space left on device')
   for (const error of [refused, level])

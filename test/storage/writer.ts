@@ -1,4 +1,4 @@
-/** A process that writes numbers, tells each once it is acknowledged, and never ends by itself. */
+/** A process that writes numbers until it is killed, and reports each one once it is acknowledged. */
 import { LevelStorage } from '../../lib/storage/index.js'
 
 const storage = await LevelStorage.open(process.argv[2] as string)

@@ -73,7 +73,7 @@ type SimEvent =
   | { readonly type: 'act'; readonly act: () => void }
 
 /** A membership event as one member observed it. */
-export interface SimNews {
+export interface SimObservation {
   readonly atMs: number
   readonly observer: number
   readonly subject: number
@@ -92,7 +92,7 @@ export class OverlaySim {
   /** Saved rosters by digest, so that thousands of members with the same table share one roster. */
   readonly #rosters = new Map<string, Roster>()
   readonly #pool: RecordPool
-  readonly #watchers: ((news: SimNews) => void)[] = []
+  readonly #watchers: ((observation: SimObservation) => void)[] = []
 
   constructor({ members, seed, swim, conditions, begin = 'formed' }: OverlaySimOptions) {
     this.#seed = seed
@@ -163,7 +163,7 @@ export class OverlaySim {
     return first !== undefined && live.every(({ core }) => core.hereCount === live.length && core.digest === first.digest)
   }
 
-  watch(watcher: (news: SimNews) => void): void {
+  watch(watcher: (observation: SimObservation) => void): void {
     this.#watchers.push(watcher)
   }
 
@@ -391,8 +391,8 @@ export class OverlaySim {
 
   #tell(member: SimMember, event: SwimEvent): void {
     if (this.#watchers.length === 0) return
-    const news = { atMs: this.nowMs, observer: member.index, subject: this.indexOf(event.member.id), event }
-    for (const watcher of this.#watchers) watcher(news)
+    const observation = { atMs: this.nowMs, observer: member.index, subject: this.indexOf(event.member.id), event }
+    for (const watcher of this.#watchers) watcher(observation)
   }
 
   #wakeLater(member: SimMember): void {

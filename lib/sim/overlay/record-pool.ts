@@ -2,7 +2,7 @@ import { hashText, mix } from '../../base/hash.js'
 import type { MemberRecord, Share } from '../../overlay/swim/index.js'
 
 /** Pool slots per member: room for its current and earlier records, each with different sets of accusers. */
-const wordsOfOne = 128
+const slotsPerMember = 128
 
 /**
  * Interns equal records. Otherwise 10,000 members would hold 100 million objects. The pool keeps the last record for each hash,
@@ -12,7 +12,7 @@ export class RecordPool {
   readonly #slots: (MemberRecord | undefined)[]
 
   constructor(members: number) {
-    const bits = Math.ceil(Math.log2(members * wordsOfOne))
+    const bits = Math.ceil(Math.log2(members * slotsPerMember))
     this.#slots = Array.from({ length: 2 ** bits })
   }
 

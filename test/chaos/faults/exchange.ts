@@ -3,7 +3,7 @@ import { messageOf } from '../../../lib/base/errors.js'
 import { isSkeinError } from '../../../lib/index.js'
 import { defineFault, find, planWho, type Who } from '../fault.js'
 
-/** Other faults keep the majority away only for so long; past it the exchange can never be made. */
+/** Other faults never remove the quorum for this long, so give up after this time. */
 const patienceMs = 90_000
 
 /** One manager is gone for good: it is removed from the cluster, and an empty machine of the same name and address joins. */
@@ -18,7 +18,7 @@ export const exchange = defineFault<{ readonly who: Who }>({
     victim.isAway = true
     await machines.kill(victim)
     const { cluster, joinString } = around(victim)
-    // An answer that was lost leaves open whether it was removed; asking again then finds nobody.
+    // If a response was lost, the node may already be removed, and the retry does not find it.
     const endMs = performance.now() + patienceMs
     for (;;) {
       try {

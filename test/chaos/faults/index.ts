@@ -8,7 +8,7 @@ import { partition } from './partition.js'
 import { powerCut } from './power-cut.js'
 import { stall } from './stall.js'
 
-/** All that can be made here are made at the same time. */
+/** All faults that this machine supports run concurrently. */
 export const faults = {
   kill,
   pause: stall,

@@ -7,7 +7,7 @@ type Shape = (typeof shapes)[number]
 
 interface Plan {
   readonly shape: Shape
-  /** By number; the leader comes first when it is meant. */
+  /** Machine numbers. The leader is moved to the front if `isLeader`. */
   readonly order: readonly number[]
   readonly isLeader: boolean
   readonly forMs: number
@@ -48,7 +48,7 @@ export function cutsOf(shape: Shape, [one = 0, ...others]: readonly number[]): r
     case 'two groups':
       return both([one, ...others.slice(0, 1)], others.slice(1))
     case 'ring': {
-      // Each hears its neighbours only: everybody has a majority around it, and no two the same.
+      // Each machine reaches only its neighbours, so each sees a different majority.
       const around = [one, ...others]
       return around.flatMap((a, i) => around.flatMap((b, j) => (isFar(i, j, around.length) ? [[a, b] as const] : [])))
     }

@@ -1,4 +1,4 @@
-/** Each trouble the simulator of members can make is the one it is called: else every test that stands on it proves something else. */
+/** Checks that each fault of the membership simulator does what its name says, since other tests rely on that. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { Packet } from '../../../lib/overlay/swim/index.js'
@@ -14,7 +14,7 @@ interface Call {
   readonly from: number
 }
 
-/** What one member's core is given from now on: its timers and its packets, in order. */
+/** Records the ticks and packets that one member's core receives from now on, in order. */
 function callsOf(sim: OverlaySim, index: number): Call[] {
   const calls: Call[] = []
   const core = sim.core(index)
@@ -30,7 +30,7 @@ function callsOf(sim: OverlaySim, index: number): Call[] {
   return calls
 }
 
-/** What others say they saw of a member, when first anybody suspects it. */
+/** Records the accusers' evidence when a member is first suspected. */
 function firstTestimony(sim: OverlaySim, subject: number): { readonly saw: Set<string>; readonly atMs: () => number } {
   const [saw, at] = [new Set<string>(), { ms: Number.POSITIVE_INFINITY }]
   sim.watch(({ event, subject: about, atMs }) => {
@@ -51,7 +51,7 @@ t.test('latency: every packet takes a time within the bounds, and not always the
   t.ok(Math.max(...delays) - Math.min(...delays) > 8)
 })
 
-t.test('loss: datagrams go with the chance that was given; on a link the same loss costs time and nothing else', async (t) => {
+t.test('loss drops datagrams at the given rate, and only delays link messages', async (t) => {
   const network = networkWith({ lossRate: 0.2 })
   const lost = times(10_000, () => network.datagram(0, 1)).filter((copies) => copies.length === 0).length
   t.ok(Math.abs(lost - 2_000) < 150, `${lost} of 10,000`)
@@ -61,7 +61,7 @@ t.test('loss: datagrams go with the chance that was given; on a link the same lo
   t.ok(delays.every(Number.isFinite))
 })
 
-t.test('duplicates, and the overtaking that comes of different delays: a group bears both', async (t) => {
+t.test('a group tolerates duplicated and reordered packets', async (t) => {
   const twice = times(10_000, () => networkWith({ duplicateRate: 0.3 }, 2).datagram(0, 1))
   t.ok(twice.every((copies) => copies.length >= 1))
   const sim = new OverlaySim({ members: 12, seed: 3, conditions: { duplicateRate: 0.3, latencyMinMs: 1, latencyMaxMs: 80 } })
@@ -124,7 +124,7 @@ t.test('a reset does not cross a cut: there the links end in silence, later', as
   t.strictSame([...testimony.saw], ['silent'])
 })
 
-t.test('refused against silent: a firewall answers for a member at once, a cut not at all', async (t) => {
+t.test('a firewall refuses a connection at once, and a cut gives no response', async (t) => {
   const network = networkWith({})
   network.reject(0, 1)
   t.ok((network.connection(0, 1, 500) ?? 1e9) < 5, 'an answer, if not a good one')
@@ -197,7 +197,7 @@ t.test('a local fault: nothing leaves the member, and it can tell that the fault
   t.notOk(others.flat().some(({ what, from }) => what === 'receive' && from === 0))
 })
 
-t.test('10,000 members: one whose process dies is found out in half a second, and news of it go round', async (t) => {
+t.test('among 10,000 members, a dead process is detected in half a second and the update spreads', async (t) => {
   const sim = new OverlaySim({ members: 10_000, seed: 1 })
   sim.run(50)
   const aware = new Set<number>()

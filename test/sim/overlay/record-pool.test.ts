@@ -21,7 +21,7 @@ const record: fc.Arbitrary<MemberRecord> = fc.record({
   accusations: fc.array(accusation, { maxLength: 2 }),
 })
 
-t.test('what a pool gives says the same as what it was given, and gives it for a copy too', async (t) => {
+t.test('the pool returns an equal record, and the same object for a copy', async (t) => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 40 }), (records) => {
@@ -37,7 +37,7 @@ t.test('what a pool gives says the same as what it was given, and gives it for a
   )
 })
 
-t.test('members that know the same of a dead one hold it as one object', async (t) => {
+t.test('members with equal records of a dead member share one object', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 1 })
   const failed: SwimEvent[] = []
   sim.watch(({ event }) => {
@@ -48,5 +48,5 @@ t.test('members that know the same of a dead one hold it as one object', async (
   t.ok(sim.runUntil(() => failed.length === 19, 5000))
   const held = Array.from({ length: 19 }, (_, at) => sim.core(at + 1).record(sim.idOf(0)))
   const words = new Map(held.map((one) => [JSON.stringify(one), one]))
-  t.equal(new Set(held).size, words.size, 'as many objects as there are different words')
+  t.equal(new Set(held).size, words.size, 'one object per distinct record')
 })
