@@ -1,6 +1,6 @@
 /**
- * What one worker has been told, and what to tell it next: everything once, then differences. Pure.
- * An ended task stays assigned until the cluster forgets it: the worker keeps its lines as long as people can ask for them.
+ * Builds the assignment messages for one worker: the full set first, then differences. Pure.
+ * An ended task stays assigned until its record is deleted, so that the worker keeps its logs while users can request them.
  */
 
 import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../api/session.js'
@@ -10,10 +10,10 @@ import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.
 import type { View } from '../store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 
-/** Finds a secret and opens it; undefined when that cannot be done. */
+/** Returns a secret's plaintext, or undefined if the secret is missing or cannot be decrypted. */
 export type OpenSecret = (id: string) => Uint8Array | undefined
 
-/** Payloads go in pieces, so many bytes of them in a message: on a slow line whatever else a worker is to hear goes between them. */
+/** The most payload bytes in one message. Small pieces let task updates get through on a slow link. */
 const payloadsPerMessageBytes = 32 * 1024
 
 type PayloadNews = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
@@ -21,7 +21,7 @@ type PayloadNews = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dr
 export class AssignmentFeed {
   readonly #node: string
   readonly #open: OpenSecret
-  /** Task id → the desired state the worker knows; nothing else it cares about ever changes. */
+  /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
   readonly #told = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
   readonly #configs = new PayloadFeed()
@@ -33,7 +33,7 @@ export class AssignmentFeed {
     this.#open = open
   }
 
-  /** The whole truth; what the worker runs besides, it stops and forgets. */
+  /** The full set of assignments. The worker stops and forgets any task that is not in it. */
   complete(view: View, managers: readonly ManagerAddress[]): Assignments {
     this.#told.clear()
     this.#secrets.beginAnew()
@@ -88,7 +88,7 @@ export class AssignmentFeed {
     }
   }
 
-  /** The next of secrets and configs to send, and those to forget. More may be left: ask again until there is nothing new. */
+  /** The next pieces of secrets and configs to send, and the ids to drop. Call again until the result is empty. */
   #payloadNews(view: View): PayloadNews {
     const needed = payloadsNeeded(view, this.#node)
     const dropSecrets = this.#secrets.dropped(needed.secret)
@@ -112,12 +112,14 @@ export class AssignmentFeed {
   }
 }
 
-/** An agent of this very process is given these objects and overwrites what it no longer needs: not the record's own bytes. */
+/**
+ * An agent in this process receives the same buffers and overwrites them after use, so it must not get the record's own bytes.
+ */
 function copied(piece: AssignedPayload): AssignedPayload {
   return piece.data === undefined ? piece : { ...piece, data: Uint8Array.from(piece.data) }
 }
 
-/** Ids of what tasks on this node need that run or are still to: nobody else's, and none for what is over or on its way out. */
+/** Ids of the secrets and configs used by this node's tasks, excluding tasks that have ended or are being stopped. */
 function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
   const needed = { secret: new Set<string>(), config: new Set<string>() }
   for (const task of view.tasksOfNode(node)) {

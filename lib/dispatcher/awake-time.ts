@@ -3,8 +3,8 @@ import type { Clock } from '../base/clock.js'
 const lookMs = 1_000
 
 /**
- * Monotonic time as this process lived through it: without what it stood still, or its clock jumped ahead, for longer than two looks.
- * Whoever waits by it waits too long rather than too short: who was silent while nobody listened was not silent.
+ * A monotonic clock that leaves out stalls and clock jumps longer than twice `lookMs`. A stalled process cannot receive
+ * heartbeats, so that time must not count as a node's silence. Timeouts on this clock fire late rather than early.
  */
 export class AwakeTime {
   readonly #clock: Clock

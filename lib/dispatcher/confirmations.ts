@@ -1,7 +1,7 @@
-/** Asks the machines of nodes whose link ended whether their process is still there: one broken link proves nothing. */
+/** Dials nodes whose link has ended, to check whether their process is gone. A broken link alone does not prove that. */
 import type { Clock } from '../base/clock.js'
 
-/** What trying to connect to a node's address showed: `refused` alone says that nobody is there. */
+/** The result of dialling a node. Only `refused` shows that no process is listening. */
 export type DialFinding = 'accepting' | 'refused' | 'silent' | 'local'
 
 export interface ConfirmationsWorld {
@@ -10,19 +10,19 @@ export interface ConfirmationsWorld {
   dial(address: string): Promise<DialFinding>
   /** Where the node listens; undefined or '' when that is not known. */
   address(node: string): string | undefined
-  /** The machine says that nobody is there. */
+  /** Called when the node's machine refuses the connection. */
   refused(node: string): void
 }
 
-/** Asked so often at most: a process that dies closes its links a moment before its port. */
+/** The most dials per broken link. One is not enough, because a dying process closes its links just before its listening port. */
 const asksMax = 3
-/** So many at once; when a switch fails a thousand links end together. */
+/** The most concurrent dials. A failed switch can end a thousand links at once. */
 const dialsMax = 64
 
-/** One question per node at a time; bounded by the number of nodes. */
+/** Runs at most one check per node, so the number of nodes bounds the queue. */
 export class Confirmations {
   readonly #world: ConfirmationsWorld
-  /** Nodes asked about, each with the way to end its wait. */
+  /** The nodes being checked, each with a function that cancels its timer. */
   readonly #asking = new Map<string, () => void>()
   readonly #queue: (() => void)[] = []
   #dialling = 0
@@ -31,12 +31,12 @@ export class Confirmations {
     this.#world = world
   }
 
-  /** Its link ended: asks after `delayMs`, and again as long as somebody answers. */
+  /** Dials the node after `delayMs`, and again while the connection is accepted, up to `asksMax` times. */
   ask(node: string, delayMs: number): void {
     if (!this.#asking.has(node)) this.#later(node, delayMs, 1)
   }
 
-  /** It was heard, or is forgotten: nothing is to be asked any more. */
+  /** Cancels the check, because the node has made contact or was forgotten. */
   drop(node: string): void {
     this.#asking.get(node)?.()
     this.#asking.delete(node)

@@ -1,10 +1,10 @@
-/** Since when this leader has certainly not answered a node: from then on the node counts, should it be cut off. */
+/** Tracks when this leader last replied to each node. A partitioned node starts its self-fencing timer no later than that. */
 import type { Clock } from '../base/clock.js'
 
-/** One leadership's. A number a node, those that were removed too: one that was may still run what it ran. */
+/** Lives for one term. Entries of removed nodes are kept, because such a node may still be running its tasks. */
 export class Contacts {
   readonly #clock: Pick<Clock, 'now'>
-  /** Whom an earlier leader answered, and when, is not known: it was before this. */
+  /** The start of the term. Replies from earlier leaders are unknown, but count from before this time. */
   readonly #sinceMs: number
   readonly #answeredMs = new Map<string, number>()
 
@@ -13,12 +13,12 @@ export class Contacts {
     this.#sinceMs = clock.now()
   }
 
-  /** It is about to be answered. */
+  /** Call this just before replying to the node. */
   answer(node: string): void {
     this.#answeredMs.set(node, this.#clock.now())
   }
 
-  /** Milliseconds for which the node heard nothing from any leader that it may count from. */
+  /** Milliseconds since the last reply that could have reset the node's self-fencing timer. */
   silentMs(node: string): number {
     return this.#clock.now() - (this.#answeredMs.get(node) ?? this.#sinceMs)
   }

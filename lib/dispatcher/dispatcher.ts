@@ -1,4 +1,4 @@
-/** SessionApi carried out on the store, while this manager leads. */
+/** Implements SessionApi on the store while this manager is the leader. */
 import type { Assignments, BeatAnswer, SessionApi, SessionHello, SessionOpened, TaskReport } from '../api/session.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { type DispatcherWorld, notLeading, Term } from './term.js'
@@ -12,14 +12,14 @@ export class Dispatcher implements SessionApi {
     this.#world = world
   }
 
-  /** Begins a leadership: every node that was ready is unknown until it registers, or down when its grace passes. */
+  /** Starts a term. Nodes must register with this leader, or they are eventually marked down. */
   start(): void {
     if (this.#term !== undefined) return
     this.#term = new Term(this.#world)
     this.#term.begin()
   }
 
-  /** Closes sessions, streams and timers; resolves when no proposal of its own is under way. Any number of times. */
+  /** Closes sessions, streams and timers. Resolves when the dispatcher has no proposal in flight. Idempotent. */
   async stop(): Promise<void> {
     const term = this.#term
     this.#term = undefined
@@ -34,7 +34,7 @@ export class Dispatcher implements SessionApi {
     return this.#leading().beat(node, session, agoMs)
   }
 
-  /** Refusals come with the first item asked for. */
+  /** Errors are thrown when the first item is requested. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     yield* this.#leading().assignments(node, session, signal)
   }
@@ -52,12 +52,12 @@ export class Dispatcher implements SessionApi {
     return this.#term?.silentMs(node) ?? 0
   }
 
-  /** A link to the node ended, or could not be made: its grace may become shorter. */
+  /** Reports that a link to the node ended or could not be opened. The node may then be marked down sooner. */
   linkDown(node: string, evidence: Evidence): void {
     this.#term?.linkDown(node, evidence)
   }
 
-  /** The node dialled in: its process lives. */
+  /** Reports that the node has connected, which shows that its process is alive. */
   linkUp(node: string): void {
     this.#term?.linkUp(node)
   }

@@ -1,6 +1,6 @@
 /**
- * How lately it was certain that this manager leads. One that was deposed may not know it yet, and answer workers that another one
- * has long given up: workers that stop tasks by themselves count from this, not from answers alone.
+ * Tracks when a quorum last confirmed this manager as leader. A deposed leader may still reply to workers that the new leader has
+ * marked down. Workers therefore run their self-fencing timers from the last confirmation, not from the last reply.
  */
 import type { Clock } from '../base/clock.js'
 import { type Moment, momentOf, sinceMs } from '../base/moment.js'
@@ -30,7 +30,7 @@ export class LeaderConfirmation {
     this.#cancel?.()
   }
 
-  /** Milliseconds since it was last certain; undefined: it never was. */
+  /** Milliseconds since the last confirmation, or undefined if there has been none. */
   agoMs(): number | undefined {
     return this.#confirmed && sinceMs(this.#confirmed, momentOf(this.#world.clock))
   }
@@ -39,13 +39,13 @@ export class LeaderConfirmation {
   async #ask(): Promise<void> {
     if (this.#isAsking) return
     this.#isAsking = true
-    // Of the beginning of the round: what was confirmed on the way was true then, and perhaps no longer when the answers came.
+    // Use the start of the round. Leadership may already be lost by the time the replies arrive.
     const began = momentOf(this.#world.clock)
     try {
       await this.#world.confirm()
       this.#confirmed = began
     } catch {
-      // No quorum, or the term is over: the last round counts, and grows old.
+      // There is no quorum, or the term has ended. Keep the previous confirmation.
     } finally {
       this.#isAsking = false
     }

@@ -1,28 +1,28 @@
 /**
- * What the leader concludes of nodes, from all the signs there are at one time. Pure, and without memory: planned twice, the second
- * plan is empty; a new leader concludes the same from the same signs.
+ * Decides the state of each node from the leader's current evidence. Pure and stateless: once the changes are applied a second
+ * run finds none, and a new leader reaches the same result from the same evidence.
  *
- * - A process proved dead (its link ended, and its machine refused when it was dialled after) is down within a second.
- * - A node that two members gave up is down at once if it was silent for long enough: cut off for some seconds it has time to come back.
- * - Silence alone degrades: no new tasks, none taken away. Only past the pause tolerance it counts as down.
- * - The brake: when a third of the nodes fall silent together, more likely we are the ones cut off, and nothing is taken away for a while.
- *   Whom it held it goes on holding while the first of them return: their records say so, to the next leader too.
+ * - A node is down within a second if its link ended and its machine then refused a connection.
+ * - A node that two members report as failed is down after `lostAfterMs` of silence, so it survives a short partition.
+ * - Silence alone makes a node degraded: it keeps its tasks but gets no new ones. After the pause tolerance the node is down.
+ * - The brake: if a third of the nodes fall silent together, the leader itself may be partitioned, so no task moves for `holdMs`.
+ *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
  * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
  */
 import type { Node, NodeState } from '../model/node.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 
-/** What membership says of a node. Times by our own clock. */
+/** A node's state according to SWIM membership. Times are on the local clock. */
 export interface Member {
-  /** `degraded`: its machine answers for a process that does not. */
+  /** `degraded` means that the machine responds but the process does not. */
   readonly state: 'alive' | 'degraded' | 'suspect' | 'failed' | 'left'
-  /** Members whose word the state rests on. */
+  /** The number of members that reported this state. */
   readonly accusers: number
-  /** True when its machine said that nobody is there. */
+  /** True if the node's machine refused a connection. */
   readonly isRefused: boolean
   readonly sinceMs: number
-  /** When the member itself was last heard, by whatever lane. */
+  /** When a message last arrived from the member itself, on any channel. */
   readonly heardMs: number
 }
 
@@ -30,19 +30,19 @@ export interface Member {
 export interface LinkEnd {
   readonly evidence: Evidence
   readonly atMs: number
-  /** A dial found nobody there. Until then a broken link may be the fault of anything between. */
+  /** True once a dial was refused. Until then the network may be the cause of the broken link. */
   readonly isConfirmed: boolean
 }
 
-/** Everything the leader has noticed of a node. Times by our own clock. */
+/** The leader's evidence about one node. Times are on the local clock. */
 export interface Signs {
-  /** `expected`: known to the cluster, has not registered with this leader. */
+  /** An `expected` node is in the cluster but has not registered with this leader. */
   readonly session: 'registered' | 'expected'
-  /** Last sign of life over the session; of an expected node: since when it is expected. */
+  /** When the last session message arrived. For an expected node, when the leader began to wait for it. */
   readonly heardMs: number
-  /** Since when its silence counts: from that sign of life on, but not while nobody listened here. */
+  /** The start of the node's silence: `heardMs`, moved forward by any time that this process was stalled. */
   readonly silentFromMs: number
-  /** How its link ended, if it did and the node was not heard since. */
+  /** How the node's link ended, if the node has not made contact since. */
   readonly ended: LinkEnd | undefined
   readonly member: Member | undefined
 }
@@ -52,7 +52,7 @@ export interface VerdictView {
   signs(node: string): Signs | undefined
   readonly settings: HeartbeatSettings
   readonly nowMs: number
-  /** This process was late itself: until then silence is no sign of anything. */
+  /** Silence is ignored until this time, because this process was stalled and may have unread heartbeats. */
   readonly listenUntilMs: number
 }
 
@@ -65,21 +65,21 @@ export interface Verdict {
 export interface Verdicts {
   /** Nodes whose record must change, in the order of the view. */
   readonly changes: readonly Verdict[]
-  /** When the same signs would say something else. */
+  /** When the result would change even without new evidence. */
   readonly wakeAtMs: number | undefined
-  /** Nodes that would be down if they had not fallen silent together with so many others. */
+  /** Nodes that would be down without the brake. */
   readonly held: readonly string[]
 }
 
-/** Below this many nodes nothing can be told from how many are silent. */
+/** The brake needs at least this many silent nodes. A single silent node does not suggest a partition. */
 const brakeNodesMin = 2
-/** The part of the nodes that makes the brake hold, as one in so many. */
+/** The brake engages when at least 1 / `brakeOneIn` of the nodes are silent. */
 const brakeOneIn = 3
-/** The brake holds so long after the last node fell silent; a leader that still has its quorum by then was not cut off. */
+/** How long the brake holds after the last node fell silent. A leader that still has its quorum by then is not partitioned. */
 const holdMs = 60_000
-/** What members say of a silent node holds when it has gone round: an objection would have come back by then. */
+/** Time for a failure report to spread, and for a live node's refutation to come back. */
 const settledMs = 200
-/** A process that is alive by every sign but never comes for its tasks is given up after this. */
+/** A node that membership reports as alive, but that has no working session, is down after this time. */
 export const sessionlessMs = 300_000
 
 const messages = {
@@ -93,11 +93,11 @@ const messages = {
   held: 'silent together with many others: nothing is moved until it is clear who is cut off',
 } as const
 
-/** How one node stands before the brake is thought of. */
+/** The verdict on one node before the brake is applied. */
 interface Finding {
   readonly state: NodeState | 'same'
   readonly message: string
-  /** True when nothing but silence speaks against it: such losses count for the brake, and are held by it. */
+  /** True if silence is the only evidence. Only such nodes count towards the brake and are held by it. */
   readonly isSilence: boolean
   readonly nextMs: number | undefined
 }
@@ -122,7 +122,7 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
     if (node.message === messages.held) lastHeldMs = Math.max(lastHeldMs, silentMs)
   }
   const areTogether = silent >= brakeNodesMin && silent * brakeOneIn >= up
-  // Once held they stay held as others return: the last ones back would be given up for being few.
+  // Held nodes stay held while others return. Otherwise the last few would fall below the threshold and be marked down.
   const holdUntilMs = { all: areTogether ? lastSilentMs + holdMs : Number.NEGATIVE_INFINITY, held: lastHeldMs + holdMs }
   const changes: Verdict[] = []
   const held: string[] = []
@@ -139,9 +139,9 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
       wakeAtMs = earlier(wakeAtMs, untilMs)
     }
     wakeAtMs = earlier(wakeAtMs, found.nextMs)
-    // Of a node nobody heard of yet, `unknown` says as much and is kept, until it would be down.
+    // An `unknown` node is already treated as degraded, so keep that state until the node would be down.
     const isUnheard = state === 'degraded' && node.state === 'unknown' && found.state !== 'down'
-    // Why a node is degraded may be another reason than it was, and people read it.
+    // Update the record when the reason for `degraded` changes, because operators read it.
     const isSaid = state !== 'degraded' || message === node.message
     const isSame = state === 'same' || isUnheard || (state === node.state && isHeld === wasHeld && isSaid)
     if (!isSame) changes.push({ node: node.id, state: state as NodeState, message })
@@ -149,13 +149,13 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
   return { changes, wakeAtMs, held }
 }
 
-/** Down by its record with nothing to say otherwise, or proved to be: it counts neither as a node nor as one that fell silent. */
+/** True if the node is recorded as down without contrary evidence, or is proved dead. The brake ignores such nodes. */
 function isDownAlready({ state }: Pick<Node, 'state'>, found: Finding | undefined): boolean {
   if (found === undefined || found.state === 'same') return state === 'down'
   return found.state === 'down' && (state === 'down' || !found.isSilence)
 }
 
-/** One that is down, and has not registered since, is not raised for a silence that is shorter. */
+/** A node that is down and has not registered again must not become degraded merely because its silence timer restarted. */
 function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Finding): Finding {
   return state === 'down' && session === 'expected' && found.state === 'degraded'
     ? { ...found, state: 'same', isSilence: false }
@@ -163,8 +163,8 @@ function notBetter({ state }: Pick<Node, 'state'>, { session }: Signs, found: Fi
 }
 
 /**
- * What members said before this leader began counts once the node has had its time to register: that it is expected since then is no sign of
- * life.
+ * A failure or leave from before this term takes effect once the node has had the grace period to register. For an expected node,
+ * `heardMs` is not a sign of life and must not override the report.
  */
 function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
   const { session, heardMs, silentFromMs, member } = signs
@@ -178,7 +178,7 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
   const { session, heardMs, silentFromMs, member } = signs
   const isHeardSince = (atMs: number): boolean => Math.max(heardMs, member?.heardMs ?? heardMs) > atMs
   if (member?.state === 'left' && heardMs <= member.sinceMs) {
-    // A goodbye ends its link. Where that stands, somebody else may have said it: the node's next beat is waited for.
+    // A node that leaves closes its link. If the link is still open the report may be false, so wait for the next heartbeat.
     const atMs =
       session === 'registered' && signs.ended === undefined ? silentFromMs + 1.5 * settings.heartbeatMs : member.sinceMs
     if (nowMs >= atMs) return certain('down', messages.left)
@@ -190,7 +190,7 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
   const quiet = silenceOf(signs, settings, nowMs)
   const nextMs = earlier(dead?.atMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
-    // Silence seen from several places, so not of our own link; still a silence, unless its machine refused.
+    // Several accusers rule out a fault of the leader's own link. The brake still applies unless the machine refused a dial.
     const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
     const isCredible = member.accusers >= 2
     if (isCredible && nowMs >= atMs) return { state: 'down', message: messages.failed, isSilence: !member.isRefused, nextMs }
@@ -204,20 +204,20 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
   return { ...quiet, nextMs }
 }
 
-/** When the silence of a node that others gave up has lasted: since it was last heard, by whatever lane, or since it might have come to a new leader. */
+/** When a node reported as failed has been silent long enough, since its last message on any channel or the start of the term. */
 function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: HeartbeatSettings): number {
   const patienceMs = session === 'registered' ? lostAfterMs(settings) : graceMs(settings)
   return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + patienceMs)
 }
 
-/** Its link ended, nobody listens where it listened, and nobody heard of it since: when that counts as proof. */
+/** When the node's process counts as dead, if its machine refused a connection and the node has not made contact since. */
 function deathOf(
   { session, silentFromMs, ended, member }: Signs,
   settings: HeartbeatSettings,
   isHeardSince: (atMs: number) => boolean,
 ): { readonly atMs: number; readonly message: string } | undefined {
   if (member?.state === 'failed' && member.isRefused && member.accusers >= 2 && !isHeardSince(member.sinceMs)) {
-    // A worker that can dial out and not be dialled (NAT) refuses everybody and beats: its next beat is waited for.
+    // A worker behind NAT refuses all dials but still sends heartbeats, so wait for its next heartbeat.
     const isLinked = session === 'registered' && ended === undefined
     return {
       atMs: isLinked ? Math.max(member.sinceMs, silentFromMs + 1.5 * settings.heartbeatMs) : member.sinceMs,
@@ -229,13 +229,14 @@ function deathOf(
   return waitMs === undefined ? undefined : { atMs: ended.atMs + waitMs, message: messages.dead }
 }
 
-/** What its silence says: nothing within the grace, trouble past it, the end past the tolerance. */
+/** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */
 function silenceOf({ session, silentFromMs, member }: Signs, settings: HeartbeatSettings, nowMs: number): Finding {
   const degradedAtMs = silentFromMs + graceMs(settings)
   const isAlive = member?.state === 'alive' && nowMs - member.heardMs < settings.pauseToleranceMs
   const downAtMs = silentFromMs + (isAlive ? sessionlessMs : Math.max(settings.pauseToleranceMs, graceMs(settings)))
   if (nowMs < degradedAtMs) return { state: 'same', message: '', isSilence: false, nextMs: degradedAtMs }
-  // A session that fell silent counts for the brake whatever members still believe; who never had one may be waiting to be let in.
+  // A silent session counts towards the brake even if membership reports the node alive. A live node without a session may only
+  // be waiting to register.
   const isSilence = !isAlive || session === 'registered'
   if (nowMs >= downAtMs) return { state: 'down', message: messages.silent, isSilence, nextMs: undefined }
   if (!isAlive) return { state: 'degraded', message: messages.silent, isSilence, nextMs: downAtMs }

@@ -1,4 +1,4 @@
-/** Carries out the verdicts on nodes while a term lasts: when to judge, what to record, what to try again. */
+/** Runs `judgeNodes` during a term: schedules the checks, records the verdicts and retries failed writes. */
 import type { Clock } from '../base/clock.js'
 import type { NodeState } from '../model/node.js'
 import type { Evidence } from '../overlay/transport/transport.js'
@@ -9,11 +9,11 @@ import { type HeartbeatSettings, provenDeadMs } from './heartbeat.js'
 import { judgeNodes, type Member } from './node-verdicts.js'
 import type { Sessions } from './sessions.js'
 
-/** Who is alive, as a leader asks it. Implemented over SWIM. */
+/** The leader's view of which nodes are alive. Implemented over SWIM. */
 export interface Membership {
   /** undefined: nothing is known of this node. */
   member(node: string): Member | undefined
-  /** Tells every change; the returned function ends that. */
+  /** Calls `changed` after every change. Returns a function that unsubscribes. */
   observe(changed: () => void): () => void
 }
 
@@ -22,32 +22,34 @@ export interface NodeWatchWorld {
   readonly awake: Pick<AwakeTime, 'lostMs'>
   readonly sessions: Sessions
   readonly membership: Membership | undefined
-  /** Connects to an address and hangs up; never rejects. undefined: broken links prove nothing. */
+  /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
   readonly dial: ((address: string) => Promise<DialFinding>) | undefined
   settings(): HeartbeatSettings
   view(): View
-  /** Resolves when it is recorded. */
+  /** Resolves when the state is committed. */
   record(node: string, state: NodeState, message: string): Promise<void>
-  /** The node is down: its streams end. */
+  /** Called when the node is down, to end its streams. */
   lost(node: string): void
 }
 
-/** Between two looks, however many signs come in; a millisecond more for each so many nodes, since a look costs about a microsecond for each. */
+/**
+ * The minimum pause between two checks. A check costs about 1 µs per node, so large clusters pause 1 ms per `nodesPerPauseMs`.
+ */
 const pauseLeastMs = 20
 const nodesPerPauseMs = 50
 
 export class NodeWatch {
   readonly #world: NodeWatchWorld
   readonly #confirmations: Confirmations | undefined
-  /** Verdicts being recorded, or to be recorded again. */
+  /** Verdicts whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
-  /** Down by verdict, until the record says so. */
+  /** Nodes judged down whose records do not show it yet, each with its message. */
   readonly #lost = new Map<string, string>()
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
   #listenUntilMs = Number.NEGATIVE_INFINITY
   #unobserve: (() => void) | undefined
   #ended = false
-  /** Time that was lost before the last look. */
+  /** The total stall time of this process at the last check. */
   #lostMs = 0
   #pauseMs = pauseLeastMs
 
@@ -80,7 +82,7 @@ export class NodeWatch {
     this.#timer = undefined
   }
 
-  /** Something was noticed: look, in a moment. */
+  /** Schedules a check because new evidence has arrived. */
   soon(): void {
     this.#arm(this.#world.clock.now() + this.#pauseMs)
   }
@@ -99,7 +101,7 @@ export class NodeWatch {
     this.#confirmations?.drop(node)
   }
 
-  /** It registered: whatever was concluded of it is over. */
+  /** Discards pending verdicts on a node that has just registered. */
   registered(node: string): void {
     this.#lost.delete(node)
     this.#recording.delete(node)
@@ -107,7 +109,7 @@ export class NodeWatch {
     this.soon()
   }
 
-  /** A beat of a node that is not ready by its record makes it so. */
+  /** A heartbeat from a node that is not recorded as ready triggers a check, which can mark it ready. */
   heard(node: string): void {
     if (this.#world.view().node(node)?.state !== 'ready') this.soon()
   }
@@ -127,7 +129,7 @@ export class NodeWatch {
     const { lostMs } = awake
     if (lostMs > this.#lostMs) sessions.postpone(lostMs - this.#lostMs, nowMs)
     this.#lostMs = lostMs
-    // After a stall node runs timers before it reads sockets: a verdict now would be about our lateness, not theirs.
+    // After a stall Node.js runs timers before it reads sockets. Wait for queued heartbeats before judging any node.
     if (nowMs - plannedMs > settings().heartbeatMs / 2) this.#listenUntilMs = nowMs + settings().heartbeatMs
     let nodes = 0
     const { changes, wakeAtMs } = judgeNodes({
@@ -136,7 +138,7 @@ export class NodeWatch {
         nodes++
         const signs = sessions.signs(node)
         if (signs === undefined) return undefined
-        // Written out: a copy by spreading takes as long as the whole verdict, and there may be thousands.
+        // List the fields explicitly. An object spread costs as much as the whole verdict, and there may be thousands of nodes.
         const { session, heardMs, silentFromMs, ended } = signs
         return { session, heardMs, silentFromMs, ended, member: membership?.member(node) }
       },
@@ -156,7 +158,7 @@ export class NodeWatch {
     if (wakeAtMs !== undefined) this.#arm(Math.max(wakeAtMs, nowMs + this.#pauseMs))
   }
 
-  /** For as long as it is true and not recorded. */
+  /** Proposes `down` until it is recorded, the node is removed, or the node returns. */
   #recordLoss(node: string, message: string): void {
     const record = this.#world.view().node(node)
     if (record === undefined || record.state === 'down' || this.#world.sessions.signs(node) !== undefined) this.#lost.delete(node)
@@ -176,7 +178,7 @@ export class NodeWatch {
       },
       () => {
         done()
-        // Whatever the reason (no quorum, a lost race): if this is still true then, it is still to be recorded.
+        // The proposal failed, for example without a quorum. Check again later, and record the verdict if it still holds.
         this.#arm(this.#world.clock.now() + this.#world.settings().heartbeatMs)
       },
     )

@@ -1,29 +1,30 @@
 /**
- * What a row that a worker gossips may change, and what it may not. Pure.
+ * Rules for how rows gossiped by workers may change the store. Pure.
  *
- * 1. Existence and wishes come from raft alone: a row of a task the cluster does not know creates nothing. Its node is told to forget
- *    the task when it reports it over its session (`term`).
- * 2. It counts only from the node the task was given to, and only for the very attempt: a task's id names its generation, and a
- *    generation is given to one node, once. So a row of an earlier assignment is a row of another task.
- * 3. Observed states only rise; an end is an end.
- * 4. It is a hint with an age: by our own clock since its owner last said something new, never by the owner's.
- * Whether a node is down, rows do not say at all: that is for `node-verdicts`.
+ * 1. Only raft creates tasks and sets desired states. A row for an unknown task is ignored. When the worker reports that task
+ *    over its session, `term` instructs it to forget the task.
+ * 2. A row counts only if it comes from the task's assigned node. A task id includes the generation, and each generation is
+ *    assigned once, so a row from an earlier attempt cannot affect a later attempt.
+ * 3. Observed states only advance, and terminal states are final.
+ * 4. A row's age is the time since its owner's last update, measured on the local clock.
+ *
+ * Rows never decide whether a node is down. See `node-verdicts`.
  */
 import { type LoadRow, loadPeriodMs, type TaskRow } from '../api/worker-rows.js'
 import type { TaskObservation } from '../model/command.js'
 import { canAdvance } from '../model/task.js'
 import type { View } from '../store/view.js'
 
-/** A task's row as it lies in the table. */
+/** A task's row in the gossip table. */
 export interface ObservedRow {
-  /** Node that wrote it. */
+  /** The node that wrote the row. */
   readonly owner: string
   /** Task id. */
   readonly key: string
   readonly value: TaskRow
 }
 
-/** What is to be recorded, in the order of the rows. */
+/** Returns the observations to record, in the order of the rows. */
 export function findInRows(rows: Iterable<ObservedRow>, view: View): readonly TaskObservation[] {
   const updates: TaskObservation[] = []
   for (const { owner, key, value } of rows) {
@@ -35,10 +36,10 @@ export function findInRows(rows: Iterable<ObservedRow>, view: View): readonly Ta
   return updates
 }
 
-/** So many periods without a statement of load make the last one stale. */
+/** A load report is stale after this many reporting periods. */
 const freshPeriods = 3
 
-/** How busy a node is, if it said so lately. */
+/** Returns the node's load report unless it is stale. */
 export function freshLoad(row: LoadRow | undefined, ageMs: number | undefined): LoadRow | undefined {
   return ageMs === undefined || ageMs > freshPeriods * loadPeriodMs ? undefined : row
 }

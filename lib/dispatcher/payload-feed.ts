@@ -2,24 +2,24 @@ import type { AssignedPayload } from '../api/session.js'
 
 const whole = Number.POSITIVE_INFINITY
 
-/** What one worker holds of one kind of payload by our word, and what to tell it next. Pure. */
+/** Tracks which secrets or configs have been sent to one worker, and picks the next pieces. Pure. */
 export class PayloadFeed {
-  /** How much of each was told; `whole` from its last piece on. */
+  /** Bytes sent per payload id, or `whole` once the last piece has been sent. */
   readonly #toldBytes = new Map<string, number>()
 
-  /** The worker holds nothing. */
+  /** Starts again from a worker that holds no payloads. */
   beginAnew(): void {
     this.#toldBytes.clear()
   }
 
-  /** Those to forget: told before, needed no more. */
+  /** Forgets and returns the ids that were sent but are no longer needed. */
   dropped(needed: ReadonlySet<string>): readonly string[] {
     const ids = [...this.#toldBytes.keys()].filter((id) => !needed.has(id))
     for (const id of ids) this.#toldBytes.delete(id)
     return ids
   }
 
-  /** The next pieces to send, no more than `roomBytes` of them. More may be wanting: ask again. */
+  /** Returns the next pieces, at most `roomBytes` in total. Call again until the result is empty. */
   next(needed: ReadonlySet<string>, roomBytes: number, find: (id: string) => Uint8Array | undefined): readonly AssignedPayload[] {
     const pieces: AssignedPayload[] = []
     let leftBytes = roomBytes

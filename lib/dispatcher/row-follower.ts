@@ -1,4 +1,4 @@
-/** While a term lasts: what workers say in their rows becomes decisions, as far as the rules allow. */
+/** Records the task states that workers gossip, by the rules in `observed-rows`. Runs for one term. */
 import type { Rows, TaskRow } from '../api/worker-rows.js'
 import type { Clock } from '../base/clock.js'
 import { pause } from '../base/pause.js'
@@ -10,23 +10,23 @@ export interface RowFollowerWorld {
   readonly rows: Rows<TaskRow>
   readonly clock: Clock
   view(): View
-  /** Resolves when they are recorded. */
+  /** Resolves when the updates are committed. */
   record(updates: readonly TaskObservation[]): Promise<void>
 }
 
-/** After a proposal that failed: everything is looked at again. */
+/** The delay after a failed proposal, before all rows are read again. */
 const retryMs = 1_000
 
 /**
- * First every row there is, so that a new leader knows at once what happened while there was none; then what changes. A worker says
- * the same over its session: whichever comes first is recorded, and the other changes nothing.
+ * Reads all rows first, so that a new leader learns at once what happened during the election. Then follows the changes.
+ * Workers report the same states over their sessions. The first report is recorded, and the duplicate changes nothing.
  */
 export async function followRows({ rows, clock, view, record }: RowFollowerWorld, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const over = new AbortController()
     const changes = rows.watch(AbortSignal.any([signal, over.signal]))[Symbol.asyncIterator]()
     try {
-      // From here on nothing is missed; what changes while the whole is recorded comes again, and does no harm.
+      // Subscribe before reading all rows, so that no change is missed. Duplicates are harmless.
       const first = changes.next()
       await record(findInRows(rows.rows(), view()))
       for (let next = await first; next.done !== true; next = await changes.next()) {
@@ -34,9 +34,9 @@ export async function followRows({ rows, clock, view, record }: RowFollowerWorld
         await record(findInRows(present, view()))
       }
     } catch {
-      // No quorum, or too much at once: the rows are still there, and are looked at again.
+      // There is no quorum, or the batch is full. The next round reads all rows again.
     } finally {
-      // Left between two changes it would gather them for ever.
+      // An abandoned watch would buffer changes forever.
       over.abort()
       void changes.return?.()
     }

@@ -1,4 +1,4 @@
-/** Who has a session, and what was noticed of each node. Time comes in as a parameter; verdicts are for `node-verdicts`. Pure. */
+/** The session and liveness evidence of each node. Callers pass the time in, and `node-verdicts` draws the conclusions. Pure. */
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
 import type { Evidence } from '../overlay/transport/transport.js'
@@ -16,20 +16,20 @@ interface Entry {
 export class Sessions {
   readonly #random: Random
   readonly #entries = new Map<string, Entry>()
-  /** Last session of each node that said goodbye and has not come back. */
+  /** The last session of each node that left gracefully and has not returned. */
   readonly #left = new Map<string, string>()
 
   constructor(random: Random) {
     this.#random = random
   }
 
-  /** The node should register from now on; one that has a session keeps it. */
+  /** Starts waiting for the node to register. An existing session is kept. */
   expect(node: string, nowMs: number): void {
     if (this.#entries.has(node)) return
     this.#entries.set(node, { session: undefined, heardMs: nowMs, silentFromMs: nowMs, ended: undefined })
   }
 
-  /** A new session; the node's former one is no longer valid. */
+  /** Opens a session and invalidates the node's previous session. */
   register(node: string, nowMs: number): string {
     const session = makeId(this.#random)
     this.#entries.set(node, { session, heardMs: nowMs, silentFromMs: nowMs, ended: undefined })
@@ -41,18 +41,20 @@ export class Sessions {
     return this.#entries.get(node)?.session === session
   }
 
-  /** A sign of life, heard at `atMs`, which may be a moment ago; false when the session is not, or no longer, the node's. */
+  /**
+   * Records a heartbeat received at `atMs`, which may be in the past. Returns false if the session is not the node's current one.
+   */
   beat(node: string, session: string, atMs: number): boolean {
     const entry = this.#entries.get(node)
     if (entry === undefined || entry.session !== session) return false
     entry.heardMs = Math.max(entry.heardMs, atMs)
     entry.silentFromMs = Math.max(entry.silentFromMs, atMs)
-    // A beat that was on its way when the link ended proves nothing.
+    // A heartbeat from before the link ended does not show that the node is still alive.
     if (entry.ended !== undefined && entry.ended.atMs <= atMs) entry.ended = undefined
     return true
   }
 
-  /** It spoke, outside of a session. */
+  /** Records a message from the node outside a session. */
   heard(node: string, nowMs: number): void {
     const entry = this.#entries.get(node)
     if (entry === undefined) return
@@ -61,31 +63,31 @@ export class Sessions {
     entry.ended = undefined
   }
 
-  /** A link to the node ended. What it proves holds until the node is heard again. */
+  /** Records that a link to the node ended. The evidence stands until the node makes contact again. */
   linkDown(node: string, evidence: Evidence, nowMs: number): void {
     const entry = this.#entries.get(node)
     if (entry === undefined) return
-    // A worker that asks one manager after another who leads closes each link behind it: no sign of its end.
+    // A worker looking for the leader closes its link to each manager it has asked. That is no evidence of failure.
     if (entry.session === undefined && evidence === 'closed') return
-    // The first of several ends counts: redials that fail say the same again.
+    // Keep the earlier time unless the new evidence is stronger. Failed redials only repeat the evidence.
     if (entry.ended !== undefined && weight(evidence) <= weight(entry.ended.evidence)) return
-    // A refusal is what a dial of our own found: it needs no other.
+    // `refused` already comes from a dial, so it needs no confirmation.
     entry.ended = { evidence, atMs: nowMs, isConfirmed: evidence === 'refused' }
   }
 
-  /** After its link ended its machine said that nobody is there. */
+  /** Records that the node's machine refused a connection after the link ended. */
   confirm(node: string): void {
     const entry = this.#entries.get(node)
     if (entry?.ended !== undefined) entry.ended = { ...entry.ended, isConfirmed: true }
   }
 
-  /** It dialled in again: its process is not dead. Whether its agent lives its beats will tell. */
+  /** The node has reconnected, so its process is alive. Only heartbeats show whether its agent works. */
   linkUp(node: string): void {
     const entry = this.#entries.get(node)
     if (entry !== undefined) entry.ended = undefined
   }
 
-  /** For so long nobody listened here: it counts for nobody's silence. */
+  /** This process was stalled for `byMs` and could not receive heartbeats. Do not count that time against any worker. */
   postpone(byMs: number, nowMs: number): void {
     const later = (atMs: number): number => Math.min(nowMs, atMs + byMs)
     for (const entry of this.#entries.values()) {
@@ -94,31 +96,31 @@ export class Sessions {
     }
   }
 
-  /** The session did not come about: the node is expected again. */
+  /** Undoes a registration that could not be committed. The node is expected again. */
   withdraw(node: string, session: string, nowMs: number): void {
     if (!this.holds(node, session)) return
     this.#entries.delete(node)
     this.expect(node, nowMs)
   }
 
-  /** No session, and none expected. */
+  /** Drops the node's session and stops expecting a new one. */
   forget(node: string): void {
     this.#entries.delete(node)
     this.#left.delete(node)
   }
 
-  /** As `forget`, by the node's own wish: it may still say how its tasks ended. */
+  /** Like `forget`, for a graceful leave. The node may still report how its tasks ended. */
   leave(node: string, session: string): void {
     this.forget(node)
     this.#left.set(node, session)
   }
 
-  /** The node said goodbye in this session, and did not register since. */
+  /** True if the node left during this session and has not registered since. */
   hasLeft(node: string, session: string): boolean {
     return this.#left.get(node) === session
   }
 
-  /** What was noticed of it; undefined of one that is neither registered nor expected. */
+  /** The evidence about a node, or undefined if the node is neither registered nor expected. */
   signs(node: string): Omit<Signs, 'member'> | undefined {
     const entry = this.#entries.get(node)
     if (entry === undefined) return undefined

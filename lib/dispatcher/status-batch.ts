@@ -1,26 +1,26 @@
-/** Many reports become few proposals: the latest per key, gathered for some milliseconds while nothing is urgent. */
+/** Batches status reports into few proposals. Reports with the same key are merged while they wait. */
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { SkeinError } from '../base/errors.js'
 
 export interface StatusBatchOptions<Status> {
   readonly clock: Clock
-  /** Which of two statuses under one key goes on, or what they are together. */
+  /** Combines two statuses that have the same key. */
   merge(was: Status, next: Status): Status
   /** Resolves when the statuses are recorded. */
   propose(statuses: readonly Status[]): Promise<unknown>
-  /** Milliseconds between the beginnings of two proposals; the first after a pause goes at once. Default 50. */
+  /** Milliseconds between the starts of two proposals. The first proposal after an idle period starts at once. Default 50. */
   readonly flushMs?: number
-  /** Statuses in one proposal; when so many wait they go without further delay. Default 1,000. */
+  /** The most statuses in one proposal. A full batch is proposed without delay. Default 1,000. */
   readonly itemsMax?: number
-  /** Statuses that may wait; past it `add` is refused with ERR_SKEIN_BUSY. Default 10,000. */
+  /** The most statuses that may wait. Beyond this limit `add` fails with ERR_SKEIN_BUSY. Default 10,000. */
   readonly waitingMax?: number
 }
 
 export class StatusBatch<Key, Status> {
   readonly #o: Required<Pick<StatusBatchOptions<Status>, 'flushMs' | 'itemsMax' | 'waitingMax'>> & StatusBatchOptions<Status>
   readonly #waiting = new Map<Key, Status>()
-  /** Settles with the flush that takes what waits now. */
+  /** Settles when the statuses now waiting have been flushed. */
   #recorded: Deferred<void> | undefined
   #flushing: Promise<void> | undefined
   #lastFlushMs = Number.NEGATIVE_INFINITY
@@ -33,7 +33,7 @@ export class StatusBatch<Key, Status> {
 
   /**
    * Resolves once the statuses, or later ones under their keys, are recorded.
-   * @throws {SkeinError} ERR_SKEIN_BUSY, what `propose` rejects with, what `close` was given; a repeated report is safe
+   * @throws {SkeinError} ERR_SKEIN_BUSY, the error from `propose`, or the reason passed to `close`. Retrying is safe.
    */
   add(statuses: readonly (readonly [Key, Status])[]): Promise<void> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
@@ -52,7 +52,7 @@ export class StatusBatch<Key, Status> {
     return promise
   }
 
-  /** Refuses what waits and what comes; resolves when the proposal under way has settled. */
+  /** Rejects waiting and future statuses. Resolves when the proposal in flight has settled. */
   async close(reason: unknown): Promise<void> {
     this.#closed ??= reason
     this.#cancelTimer?.()

@@ -1,4 +1,4 @@
-/** One leadership of the dispatcher: sessions, their timers, what workers are told and what they report. Ends once, for good. */
+/** The dispatcher's state for one leader term: sessions, timers, assignments and reports. A term cannot be restarted. */
 
 import {
   type Assignments,
@@ -41,17 +41,17 @@ export interface DispatcherWorld {
   settings(): HeartbeatSettings
   /** Where managers can be reached now. */
   managers(): readonly ManagerAddress[]
-  /** Who is alive by the word of many; undefined: only sessions and links tell. */
+  /** Liveness according to SWIM. If omitted, only sessions and links provide evidence. */
   readonly membership?: Membership | undefined
-  /** Connects to an address and hangs up, never rejects: what a broken link has to be confirmed by. undefined: none counts as proof. */
+  /** Connects to an address and disconnects. Never rejects. Without this function, broken links cannot be confirmed. */
   readonly dial?: ((address: string) => Promise<DialFinding>) | undefined
-  /** Resolves when a majority has confirmed, since the call, that this manager leads; undefined: workers are told nothing of that. */
+  /** Resolves when a quorum has confirmed this leader after the call. If omitted, heartbeat replies carry no `ledAgoMs`. */
   readonly confirm?: (() => Promise<void>) | undefined
-  /** How many workers may register at once, and a second. */
+  /** The rate limit on worker registrations. */
   readonly admission?: AdmissionOptions | undefined
-  /** Opens the secrets that workers' tasks need; undefined: none can be opened. */
+  /** Decrypts the secrets that tasks need. If omitted, no secret can be delivered. */
   readonly openSecret?: OpenSecret | undefined
-  /** What workers say of their tasks besides; undefined: only their sessions tell. */
+  /** Task states that workers gossip. If omitted, states arrive only through sessions. */
   readonly rows?: Rows<TaskRow> | undefined
 }
 
@@ -62,7 +62,7 @@ interface Stream {
   woken: Deferred<void>
 }
 
-/** Milliseconds a proposal of the dispatcher may take; then it counts as failed, and is made again. */
+/** The deadline of the dispatcher's proposals. A proposal that misses it counts as failed and is retried. */
 const proposeMs = 5_000
 /** Longest message of a task in the log: a thousand reports fit one command with room to spare. */
 const messageLengthMax = 300
@@ -118,8 +118,8 @@ export class Term {
   }
 
   /**
-   * Nobody has spoken to this leader yet. Who is alive by the word of many stays ready; who else was ready is unknown until it
-   * registers. Nobody is down for it.
+   * No node has registered with this leader yet. A ready node stays ready if membership reports it alive, and otherwise becomes
+   * unknown until it registers. A leader change alone marks no node down.
    */
   begin(): void {
     const { store, clock, membership } = this.#world
@@ -131,7 +131,7 @@ export class Term {
         unheard.push([id, { op: 'node.status', id, state: 'unknown', message: 'the new leader has not heard of it yet' }])
     }
     this.#nodes.add(unheard).catch(() => {
-      // It stays ready by its record then, and is judged by its silence all the same.
+      // The nodes then stay recorded as ready, but their silence is still detected.
     })
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
@@ -139,7 +139,7 @@ export class Term {
     this.#following = this.#followRows()
   }
 
-  /** Closes every session; resolves when nothing of this term is under way. */
+  /** Closes every session. Resolves when all work of this term has finished. */
   async end(): Promise<void> {
     this.#ending.abort()
     for (const cleanup of this.#cleanups.splice(0)) cleanup()
@@ -156,14 +156,14 @@ export class Term {
     const { clock } = this.#world
     const retryAfterMs = this.#admission.ask(clock.now(), node)
     if (retryAfterMs !== undefined) {
-      // Whoever knocks lives: waiting to be let in is no silence.
+      // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
       this.#sessions.heard(node, clock.now())
       const words = `too many workers register at once; ask again in ${retryAfterMs} ms`
       throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'sessions', retryAfterMs })
     }
-    // An open session is proof of itself: it is recorded by a majority.
+    // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
     this.#contacts.answer(node)
-    // Before the node is ready: what ended while it was away must not be seen as running on a node that is back.
+    // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
     await this.#tasks.add(this.#newsOf(node, reports).news)
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
@@ -186,12 +186,12 @@ export class Term {
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }) }
   }
 
-  /** Milliseconds for which the node was certainly answered by no leader. */
+  /** Milliseconds during which no leader can have replied to the node. */
   silentMs(node: string): number {
     return this.#contacts.silentMs(node)
   }
 
-  /** A second stream of a session ends the first: the agent has opened it again. */
+  /** If the agent opens a second stream for the session, the first stream ends. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
     const feed = new AssignmentFeed(node, this.#world.openSecret)
@@ -216,14 +216,14 @@ export class Term {
   }
 
   async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
-    // Who has said goodbye still tells how its tasks ended: no sign of life.
+    // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
     if (!this.#sessions.hasLeft(node, session)) this.#signOfLife(node, session)
     const { news, forget } = this.#newsOf(node, reports)
     await this.#tasks.add(news)
     return { forget }
   }
 
-  /** What is to be recorded of a worker's reports, and what the worker is to forget. */
+  /** Splits a worker's reports into updates to record and ids of tasks that the worker must forget. */
   #newsOf(
     node: string,
     reports: readonly TaskReport[],
@@ -238,7 +238,7 @@ export class Term {
         })
       }
       const task = view.taskById(id)
-      // Of another node: after a recovery from an older copy of the record an id may have been given twice. What runs here is to end.
+      // After recovery from older state, a task id may have been reissued to another node. This worker must then stop its copy.
       if (task === undefined || task.node !== node) {
         forget.push(id)
         continue
@@ -257,7 +257,7 @@ export class Term {
     try {
       await this.#nodes.add([[node, { op: 'node.status', id: node, state: 'down', message: stoppedNodeMessage }]])
     } catch (error) {
-      // By its record it is up still: then its silence is judged, as anybody's.
+      // The node is still recorded as up, so let the usual silence detection mark it down.
       this.#sessions.expect(node, this.#world.clock.now())
       this.#watch.soon()
       throw error
@@ -293,7 +293,7 @@ export class Term {
       }
       if (change.kind !== 'node') continue
       this.#nodeChanged(change)
-      // The list of managers may be another one. Not for every worker: each wakes all, and when many come that is all by all.
+      // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.
       if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
     }
     for (const node of touched) this.#wake(node)
@@ -323,12 +323,12 @@ export class Term {
     if (!this.#sessions.holds(node, session)) throw sessionInvalid(node)
   }
 
-  /** What is said here ends a peer. */
+  /** Refuses a node that has no record. The error stops the peer, so it must not rest on stale tables. */
   async #refuseStranger(node: string): Promise<void> {
     if (this.#ending.signal.aborted) throw notLeading()
     const { store, confirm } = this.#world
     if (store.view().node(node) !== undefined) return
-    // Deposed without having heard of it, this manager lacks the records of those who came in since.
+    // A leader that was deposed without noticing lacks the records of nodes that have joined since.
     await confirm?.().catch(() => {
       throw notLeading()
     })

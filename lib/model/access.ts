@@ -1,25 +1,25 @@
 import type { Keyring } from './keyring.js'
 
-/** Who may come into the cluster and what its members share: roots, join tokens, keys of datagrams. What is secret in it is sealed with the cluster's data key. */
+/** The cluster's trust data: root certificates, join tokens and datagram keys. Secrets are sealed with the cluster's data key. */
 export interface Access {
-  /** The newest first: it issues. */
+  /** Newest first. The newest root issues certificates. */
   readonly roots: readonly Root[]
   /** Sealed secrets of the join tokens. */
   readonly tokens: { readonly manager: Uint8Array; readonly worker: Uint8Array }
-  /** Fingerprints of token secrets that were rotated away, newest first, so that a refusal can say so. */
+  /** Fingerprints of earlier token secrets, newest first, so that an error can report that a token was rotated. */
   readonly revoked: readonly string[]
-  /** Keys of datagrams, each secret sealed; undefined until the first leader made them. */
+  /** Datagram keys, with each secret sealed. Undefined until the first leader has created them. */
   readonly keyring: Keyring | undefined
 }
 
 export interface Root {
-  /** DER, signed by itself. */
+  /** The self-signed certificate, as DER. */
   readonly certificate: Uint8Array
-  /** DER: its key certified by the root before, for whoever knows only that one. */
+  /** This root's key certified by the previous root, as DER. Peers that trust only the previous root need it. */
   readonly cross: Uint8Array | undefined
-  /** Sealed PKCS 8; undefined once it does not issue any more. */
+  /** The private key, as sealed PKCS 8. Undefined once the root no longer issues certificates. */
   readonly key: Uint8Array | undefined
-  /** `retired`: what it issued is only good for asking for a new certificate. */
+  /** A certificate from a `retired` root is accepted only for requesting a new certificate. */
   readonly state: 'trusted' | 'retired'
 }
 
@@ -27,9 +27,11 @@ export interface Root {
 export interface NodeCertificate {
   /** Fingerprint of the node's public key: only its holder may be this node. */
   readonly key: string
-  /** Of the key it asked with: all it has when the answer got lost. Undefined when it joined with this one. */
+  /**
+   * Fingerprint of the key that requested the renewal. The node has no other key if the reply was lost. Undefined after a join.
+   */
   readonly before?: string | undefined
-  /** Digest of the root that issued it. */
+  /** Digest of the root that issued the certificate. */
   readonly root: string
   readonly notAfterMs: number
 }

@@ -1,9 +1,9 @@
-/** What peers and operators say of nodes, checked at the border. */
+/** Validates node names, labels and descriptions that come from peers and operators. */
 import type { NodeDescription } from './node.js'
 import { labelsSchema, nameSchema } from './resolve-service.js'
 import { check, listOf, openObject, optional, plainData, text, wholeNumber } from './validate.js'
 
-// Host names have dots; services do not, because `service.slot` names a task.
+// Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.
 const nodeNameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
 const nodeNameWords = '1 to 63 letters, digits, - _ and ., first and last a letter or digit'
 const line = text(/^[^\0]{0,255}$/, 'text of at most 255 characters')
@@ -36,9 +36,9 @@ export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<st
   return check(labelsSchema, plainData(value, path), path)
 }
 
-/** What a peer says of itself when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeDescription(value: unknown, path = 'description'): NodeDescription {
   const { software, ...rest } = check(descriptionSchema, plainData(value, path), path)
-  // Always with the key: a record that went through a snapshot has it too.
+  // Always set the `software` property, because a record restored from a snapshot has it too.
   return { ...rest, software }
 }

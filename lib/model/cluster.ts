@@ -5,17 +5,17 @@ import { check, number, object, plainData, wholeNumber } from './validate.js'
 export interface Cluster {
   readonly id: string
   readonly createdAtMs: number
-  /** Roots and join tokens; what is secret in it is sealed. */
+  /** Root certificates and join tokens, with their secrets sealed. */
   readonly access: Access
   readonly settings: ClusterSettings
-  /** Ids of removed nodes: refused for ever. */
+  /** Ids of removed nodes. These ids are refused permanently. */
   readonly removedNodes: readonly string[]
-  /** Ids in raft of managers that were removed or demoted: never given again. */
+  /** Raft ids of managers that were removed or demoted. These ids are never reused. */
   readonly removedRaftIds: readonly number[]
   readonly version: number
-  /** Nodes that were managers and are workers now: their manager's certificates are good for nothing but a new one. */
+  /** Former managers that are now workers. Their manager certificates are accepted only for renewal. */
   readonly demotedNodes: readonly string[]
-  /** Ephemeral workers whose record is gone: refused while their certificates would count. */
+  /** Ephemeral workers whose records were deleted. They are refused until their certificates expire. */
   readonly formerNodes: readonly FormerNode[]
   /** See `model/level`. Absent: 1. */
   readonly level?: number | undefined
@@ -23,21 +23,21 @@ export interface Cluster {
 
 export interface FormerNode {
   readonly id: string
-  /** When its last certificate ends, in milliseconds since 1970. */
+  /** When the node's last certificate expires, in milliseconds since 1970. */
   readonly untilMs: number
 }
 
-/** Ids that nobody lets in: of removed nodes, and of ephemeral workers that are gone. */
+/** Ids that every peer refuses: removed nodes and deleted ephemeral workers. */
 export function refusedNodes({ removedNodes, formerNodes }: Pick<Cluster, 'removedNodes' | 'formerNodes'>): readonly string[] {
   return formerNodes.length === 0 ? removedNodes : [...removedNodes, ...formerNodes.map(({ id }) => id)]
 }
 
-/** Tells one who follows the record whom it has not heard of yet. */
+/** Finds newly refused node ids in successive versions of the cluster record. */
 export class Refusals {
   #seen: Cluster | undefined
   #known: ReadonlySet<string> = new Set()
 
-  /** Ids that nobody lets in since the record that was given last. */
+  /** Returns the ids that have become refused since the previous call. */
   since(cluster: Cluster | undefined): readonly string[] {
     if (cluster === undefined || cluster === this.#seen) return []
     this.#seen = cluster
@@ -56,7 +56,9 @@ export interface ClusterSettings {
   readonly heartbeatMs: number
   /** Missed heartbeats before a silent worker's node is degraded: heartbeatMs × graceFactor. Default 3. */
   readonly graceFactor: number
-  /** Milliseconds of silence after which a worker is down without any other evidence: so long it may be paused. Default 30,000. */
+  /**
+   * Milliseconds of silence after which a worker is down without other evidence. Shorter pauses are tolerated. Default 30,000.
+   */
   readonly pauseToleranceMs: number
   /** Ended tasks kept per slot, for history. Default 5. */
   readonly taskHistory: number

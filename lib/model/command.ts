@@ -5,15 +5,17 @@ import type { ServiceSpec } from './service.js'
 import type { DesiredState, TaskState } from './task.js'
 
 /**
- * The only thing that enters the raft log: operations, not objects. All operations of one command happen or none does.
- * Tasks are named by their handles, so that an assignment is two small numbers and a refill of 1,000 slots one range.
+ * The content of a raft log entry: a list of operations that is applied atomically.
+ * Operations refer to tasks by handle and to slots by range, which keeps entries small.
  */
 export interface StoreCommand {
-  /** Makes a retry exactly-once: a command whose id was applied lately answers with the first outcome. */
+  /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */
   readonly requestId: string
-  /** Leader's wall clock when proposed; the only time replicas know. */
+  /** The leader's time when it proposed the command. Replicas use no other clock while applying it. */
   readonly atMs: number
-  /** Who asked: 'client', 'leader', or the id of a node that asks for itself. Its word on its availability takes back nobody else's. */
+  /**
+   * The requester: 'client', 'leader', or the id of a node acting for itself. A node cannot undo an operator's pause or drain.
+   */
   readonly by: string
   readonly ops: readonly Op[]
 }
@@ -26,11 +28,11 @@ export type Op =
       readonly settings: ClusterSettings
     }
   | { readonly op: 'cluster.settings'; readonly settings: ClusterSettings }
-  /** Refused when the cluster record changed since `ifVersion`: roots and tokens are made from the ones before. */
+  /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
   | { readonly op: 'cluster.access'; readonly access: Access; readonly ifVersion: number }
-  /** All managers understand this level; a lower one than the cluster's changes nothing. */
+  /** Records that all managers support this level. A level below the cluster's changes nothing. */
   | { readonly op: 'cluster.level'; readonly level: number }
-  /** After the majority was lost for ever: every manager but `keep` is removed, as by node.remove. */
+  /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
   | { readonly op: 'cluster.recover'; readonly keep: string }
   | {
       readonly op: 'node.create'
@@ -42,10 +44,10 @@ export type Op =
       readonly address: string
       readonly raftId: number | undefined
       readonly isEphemeral?: boolean
-      /** It joins paused or drained by its own wish. */
+      /** The node itself asked to join paused or drained. */
       readonly isOwnAvailability?: boolean
     }
-  /** Operator's or the node's own changes; absent fields stay. */
+  /** Changes made by an operator or by the node itself. Absent fields keep their values. */
   | {
       readonly op: 'node.update'
       readonly id: string
@@ -56,13 +58,13 @@ export type Op =
       readonly raftId?: number
       readonly ifVersion?: number
     }
-  /** The operator's wish: what the node shall be. Said again, or taken back before it is carried out, it costs nothing. */
+  /** Sets the node's desired role. The request may be repeated, or withdrawn before it takes effect. */
   | { readonly op: 'node.desire'; readonly id: string; readonly role: NodeRole }
-  /** The wish is carried out: a manager begins under this raft id, or has left raft under it. Refused when the wish changed meanwhile. */
+  /** Completes a role change: the node joins raft under this id, or has left it. Refused if the desired role has changed. */
   | { readonly op: 'node.become'; readonly id: string; readonly role: NodeRole; readonly raftId: number }
   /** The leader issued a certificate to this node. */
   | ({ readonly op: 'node.certify'; readonly id: string } & NodeCertificate)
-  /** The node was seen with this key. If it is its latest, the one before is good for nothing any more. */
+  /** The node authenticated with this key. If this is its latest key, the previous key becomes invalid. */
   | { readonly op: 'node.seen'; readonly id: string; readonly key: string }
   /** Observed by the leader. */
   | {
@@ -73,22 +75,22 @@ export type Op =
       readonly description?: NodeDescription
       readonly address?: string
     }
-  /** Its unfinished tasks become orphaned; its id is refused for ever. */
+  /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
   | { readonly op: 'node.remove'; readonly id: string }
-  /** Ephemeral workers that are down lose their records; any others keep them. Their ids are refused until their certificates have ended. */
+  /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
   | { readonly op: 'nodes.forget'; readonly nodes: readonly string[] }
   | { readonly op: 'service.create'; readonly id: string; readonly spec: ServiceSpec }
   | { readonly op: 'service.update'; readonly id: string; readonly spec: ServiceSpec; readonly ifVersion?: number }
   /**
-   * A deliberate new try without a changed spec. It begins a new spec version with the same spec, and attempts count per spec version.
-   * - `failed`: slots that gave up, or wait for their restart delay, start again at once, and all attempts count anew. Tasks that run stay.
-   *   What a deploy, update or scale asks for: add `newTry(view, id)` (lib/orchestrator) after `service.update` in the same command.
-   * - `all`: every task is replaced, also those that completed, by the rules of a rolling update. What `services.restart` asks for.
+   * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
+   * - `failed`: slots that are exhausted or in a restart delay start again at once. Running tasks stay. Deploy, update and scale
+   *   request this by adding `newTry(view, id)` (lib/orchestrator) after `service.update` in the same command.
+   * - `all`: a rolling update replaces every task, including completed tasks. `services.restart` requests this.
    */
   | { readonly op: 'service.restart'; readonly id: string; readonly tasks: 'failed' | 'all' }
   /**
-   * `service.create` (`was` left out) and `service.update` as the leader decided them: from level 2 on those two do not enter the log. Applying
-   * it checks only what depends on the tables, so that managers of two releases agree whatever each thinks of the spec.
+   * Replaces `service.create` (no `was`) and `service.update` in the log from level 2 on. The leader has validated the spec.
+   * Apply checks only what depends on the tables, so managers of different releases agree even if their validation differs.
    */
   | {
       readonly op: 'service.write'
@@ -98,12 +100,12 @@ export type Op =
       readonly resolved: unknown
       /** Version of the record that this replaces. */
       readonly was?: number
-      /** Tasks of the spec version so far are to be replaced, or were placed by other rules. */
+      /** Starts a new spec version, because the task template, placement or restart policy changed. */
       readonly isNewSpec: boolean
     }
-  /** The record goes at once; its tasks become desired `remove`. */
+  /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
   | { readonly op: 'service.remove'; readonly id: string }
-  /** One task in each slot from..to (inclusive), each with generation = last generation of the slot + 1, observed `pending`. */
+  /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
   | {
       readonly op: 'tasks.create'
       readonly service: string
@@ -113,14 +115,14 @@ export type Op =
       readonly desired: DesiredState
       readonly startAfterMs?: number
     }
-  /** tasks[i] goes to nodes[i] (node ids); one that is no longer pending, or whose node is not ready and active, is skipped. */
+  /** Assigns tasks[i] to node id nodes[i]. Skips a task that is no longer pending, or whose node is not ready and active. */
   | { readonly op: 'tasks.assign'; readonly tasks: readonly number[]; readonly nodes: readonly string[] }
-  /** Desired states only rise; a lower wish is skipped. */
+  /** Desired states only advance. A task already in a later state is skipped. */
   | { readonly op: 'tasks.desire'; readonly tasks: readonly number[]; readonly desired: DesiredState }
-  /** Observed states only rise; a lower one is skipped. */
+  /** Observed states only advance. A task already in a later state is skipped. */
   | { readonly op: 'tasks.observe'; readonly updates: readonly TaskObservation[] }
   | { readonly op: 'tasks.remove'; readonly tasks: readonly number[] }
-  /** `sealed` was made by the leader for this id: replicas never see the value. */
+  /** The leader sealed the value for this id, so the log never holds the plaintext. */
   | {
       readonly op: 'secret.create'
       readonly id: string
@@ -128,9 +130,9 @@ export type Op =
       readonly labels: Readonly<Record<string, string>>
       readonly sealed: Uint8Array
     }
-  /** Labels are all that may change; null takes one away. */
+  /** Only labels may change. A null value removes a label. */
   | { readonly op: 'secret.update'; readonly id: string; readonly labels: Readonly<Record<string, string | null>> }
-  /** Refused while a service's spec names it. */
+  /** Refused while a service's spec uses the secret. */
   | { readonly op: 'secret.remove'; readonly id: string }
   | {
       readonly op: 'config.create'
@@ -139,9 +141,9 @@ export type Op =
       readonly labels: Readonly<Record<string, string>>
       readonly data: Uint8Array
     }
-  /** As for secrets: labels are all that may change. */
+  /** Only labels may change. A null value removes a label. */
   | { readonly op: 'config.update'; readonly id: string; readonly labels: Readonly<Record<string, string | null>> }
-  /** Refused while a service's spec names it. */
+  /** Refused while a service's spec uses the config. */
   | { readonly op: 'config.remove'; readonly id: string }
   | {
       readonly op: 'network.create'
@@ -149,7 +151,7 @@ export type Op =
       readonly name: string
       readonly labels: Readonly<Record<string, string>>
     }
-  /** Refused while a service's spec names it. */
+  /** Refused while a service's spec uses the network. */
   | { readonly op: 'network.remove'; readonly id: string }
   | { readonly op: 'kv.put'; readonly key: string; readonly value: Uint8Array; readonly ifVersion?: number | 'absent' }
   | { readonly op: 'kv.delete'; readonly key: string }
@@ -161,7 +163,7 @@ export interface TaskObservation {
   readonly exitCode?: number
 }
 
-/** What applying a command answers, on every replica alike. */
+/** The result of applying a command. Every replica computes the same result. */
 export type Outcome =
   | { readonly ok: true; readonly version: number }
   | { readonly ok: false; readonly code: string; readonly message: string; readonly detail: unknown }

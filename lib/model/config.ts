@@ -1,4 +1,4 @@
-/** Configs: payloads that lie open, for tasks and for whoever operates the cluster. */
+/** Configs are payloads that both tasks and operators may read. */
 import type { PayloadHead } from './payload.js'
 
 /** The replicated record. */

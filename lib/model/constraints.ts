@@ -7,11 +7,11 @@ export interface Constraint {
   readonly text: string
   readonly attribute: Attribute
   readonly equal: boolean
-  /** Lower case, and normalised as the attribute is: what a node's value is compared with. */
+  /** The value to compare with, in lower case and normalised like the node's attribute. */
   readonly value: string
 }
 
-/** What a constraint or a spread preference may ask of a node. */
+/** A node property that a constraint or spread preference can refer to. */
 export type Attribute =
   | { readonly name: 'id' | 'hostname' | 'name' | 'role' | 'os' | 'arch' }
   | { readonly name: 'label'; readonly label: string }
@@ -29,7 +29,7 @@ const attributes: Readonly<Record<string, Attribute>> = {
 }
 const knownKeys = `${Object.keys(attributes).join(', ')}, ${labelPrefix}NAME`
 
-/** Different words for one thing: what Node.js, uname and Docker call it. */
+/** Node.js, uname and Docker name architectures differently. These aliases map to Docker's names. */
 const sameArch: Readonly<Record<string, string>> = {
   x64: 'amd64',
   x86_64: 'amd64',
@@ -72,7 +72,7 @@ export function parseSpread(keys: readonly string[], path = 'placement.spread'):
   })
 }
 
-/** The constraint, or what is wrong with the text. */
+/** Returns the parsed constraint, or an error message. */
 function readConstraint(text: string): Constraint | string {
   const operator = /==|!=/.exec(text)
   if (operator === null) return `expected 'KEY == VALUE' or 'KEY != VALUE'`
@@ -85,12 +85,12 @@ function readConstraint(text: string): Constraint | string {
   return { text: text.trim(), attribute, equal: operator[0] === '==', value: comparable(attribute, value) }
 }
 
-/** The attributes among the keys; what is none was refused when the spec came in. */
+/** Parses spread keys and skips invalid ones, which validation of the spec has already refused. */
 export function readSpread(keys: readonly string[]): readonly Attribute[] {
   return keys.flatMap((key) => readAttribute(key.trim()) ?? [])
 }
 
-/** Keys are read without regard to case; the names of labels are not. */
+/** Keys are case-insensitive, but label names are case-sensitive. */
 function readAttribute(key: string): Attribute | undefined {
   const lower = key.toLowerCase()
   if (lower.startsWith(labelPrefix)) {
@@ -100,7 +100,7 @@ function readAttribute(key: string): Attribute | undefined {
   return Object.hasOwn(attributes, lower) ? attributes[lower] : undefined
 }
 
-/** A node's value of an attribute as constraints compare it: lower case; '' when it has none, so that `!=` holds. */
+/** The node's normalised, lower-case value of an attribute. A missing value is '', so that `!=` matches. */
 export function attributeOf(node: Node, attribute: Attribute): string {
   return comparable(attribute, rawValue(node, attribute))
 }
@@ -131,20 +131,19 @@ function comparable(attribute: Attribute, value: string): string {
   return lower
 }
 
-/** True when the node meets the constraint. */
 export function meets(node: Node, constraint: Constraint): boolean {
   return (attributeOf(node, constraint.attribute) === constraint.value) === constraint.equal
 }
 
-/** True when the node meets them all; a text that is no constraint is met by no node. */
+/** True when the node meets all constraints. No node meets an invalid constraint. */
 export function meetsConstraints(node: Node, texts: readonly string[]): boolean {
   return readConstraints(texts).every((constraint) => typeof constraint !== 'string' && meets(node, constraint))
 }
 
-/** Specs live long and are asked about for every task: each list is parsed once. */
+/** Caches parsed lists, because the same spec is checked for every task. */
 const parsed = new WeakMap<readonly string[], readonly (Constraint | string)[]>()
 
-/** Each constraint, or what is wrong with it. */
+/** Returns the parsed constraint or an error message for each text. */
 export function readConstraints(texts: readonly string[]): readonly (Constraint | string)[] {
   let constraints = parsed.get(texts)
   if (constraints === undefined) {

@@ -1,7 +1,7 @@
-/** Settings of a task that only a container has. What is left out is as the image or the engine says. */
+/** Task settings that apply only to containers. An omitted setting takes the default of the image or the engine. */
 
 export interface ContainerSettings {
-  /** Replaces the image's entrypoint; an empty list takes it away. `task.command` holds its arguments. */
+  /** Replaces the image's entrypoint; an empty list clears it. `task.command` holds the arguments. */
   readonly entrypoint?: readonly string[]
   /** `name`, `uid` or `uid:gid`. */
   readonly user?: string
@@ -34,6 +34,6 @@ export interface ContainerSettings {
   readonly shmBytes?: number
   readonly oomScoreAdj?: number
   readonly logging?: { readonly driver?: string; readonly options?: Readonly<Record<string, string>> }
-  /** Further names of the service, by the name of the network on which they hold. */
+  /** Additional names of the service, keyed by network name. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
 }

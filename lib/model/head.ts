@@ -1,4 +1,4 @@
-/** What every record that people give a name of its own has, whatever it is of: a secret, a config, a network. */
+/** Fields shared by the records that users name: secrets, configs and networks. */
 export interface NamedHead {
   readonly id: string
   /** Never changes. */

@@ -1,5 +1,5 @@
 /**
- * model: the replicated nouns as readonly data, and their validation at the border.
+ * model: the replicated objects as readonly data, and validation of input.
  *
  * May import: base (and valibot, in validate.ts alone). Must never know: who stores or sends them.
  * Source: Docker Swarm's objects.

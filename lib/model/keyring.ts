@@ -1,36 +1,39 @@
 /**
- * The keys under which datagrams are sealed: three at a time, so that every node holds a key before anybody uses it and keeps it
- * for a while after. Lives in the cluster record; workers get it in their session. Pure.
- * Source: SwarmKit's keymanager and libnetwork, where `keys[1]` is the primary; here the places have names.
+ * The keys that seal datagrams. The ring holds three keys, so every node has a key before its first use and after its last. The
+ * ring is stored in the cluster record and sent to workers. Pure.
+ * Source: SwarmKit's keymanager and libnetwork, where `keys[1]` is the primary.
  */
 import { assert } from '../base/assert.js'
 import { SkeinError } from '../base/errors.js'
 
 export interface ClusterKey {
-  /** On the wire, one byte; the next key's is one higher, and 0 follows 255. */
+  /** One byte on the wire. Ids increase by one and wrap from 255 to 0. */
   readonly id: number
   /** 32 random bytes. */
   readonly secret: Uint8Array
-  /** Nodes that had been removed from the cluster when it was made: whoever is removed later may have it. */
+  /** The number of removed nodes when this key was created. A node removed later may know the key. */
   readonly removals: number
 }
 
 export interface Keyring {
-  /** Opens what nodes that missed the last rotation still send. */
+  /** Opens datagrams from nodes that missed the last rotation. */
   readonly previous: ClusterKey | undefined
-  /** Seals what is sent. */
+  /** Seals outgoing datagrams. */
   readonly primary: ClusterKey
-  /** Opens what nodes that heard of the next rotation first will send. */
+  /** Opens datagrams from nodes that received the next rotation earlier than this node. */
   readonly next: ClusterKey
   /** Leader's wall clock at the last rotation. */
   readonly rotatedAtMs: number
 }
 
 export const keyBytes = 32
-/** A key seals for this long: far below the 2^32 packets NIST allows one, and short enough for a node away to miss only one rotation a day. */
+/**
+ * How long a key is the primary. This keeps a key far below NIST's limit of 2^32 packets. With a shorter period, an absent node
+ * would miss more rotations.
+ */
 export const rotationPeriodMs = 12 * 3_600_000
 
-/** Between the rotations that follow a removal: long enough for every node that is up to hear of each. */
+/** The time between the rotations that follow a node's removal. Every live node must receive each rotation within this time. */
 export const removalPeriodMs = 30_000
 
 /** The first ring of a cluster. */
@@ -39,15 +42,15 @@ export function foundKeyring([first, second]: readonly [Uint8Array, Uint8Array],
   return { previous: undefined, primary, next: { id: 1, secret: second, removals }, rotatedAtMs: atMs }
 }
 
-/** Everything moves one place: the key all nodes hold already becomes the primary. */
+/** Shifts the ring by one. The next key, which all nodes already hold, becomes the primary. */
 export function rotateKeyring({ primary, next }: Keyring, secret: Uint8Array, atMs: number, removals = 0): Keyring {
   assert(secret.length === keyBytes, 'a cluster key has 32 bytes')
   return { previous: primary, primary: next, next: { id: (next.id + 1) & 0xff, secret, removals }, rotatedAtMs: atMs }
 }
 
 /**
- * Milliseconds until the next rotation is due; 0: now. Sooner while a removed node may still have one of the keys. A wall clock that
- * jumped back never delays it by more than a period.
+ * Milliseconds until the next rotation, or 0 if it is due. The period is shorter while a removed node may know one of the keys.
+ * The result never exceeds one period, even if the wall clock was set back.
  */
 export function rotationDueInMs({ previous, primary, next, rotatedAtMs }: Keyring, nowMs: number, removals = 0): number {
   const isClean = [previous, primary, next].every((key) => key === undefined || key.removals === removals)
@@ -55,13 +58,12 @@ export function rotationDueInMs({ previous, primary, next, rotatedAtMs }: Keyrin
   return Math.min(periodMs, Math.max(0, rotatedAtMs + periodMs - nowMs))
 }
 
-/** The key of this id, wherever it stands in the ring. */
 export function keyOf({ previous, primary, next }: Keyring, id: number): ClusterKey | undefined {
   if (primary.id === id) return primary
   return next.id === id ? next : previous?.id === id ? previous : undefined
 }
 
-/** The ring with the arrays of the one known before where they say the same: what is derived from a secret is remembered under it. */
+/** Reuses the key objects of `known` where the secrets are equal, because derived keys are cached by the secret's identity. */
 export function sameSecrets(ring: Keyring, known: Keyring | undefined): Keyring {
   const same = (key: ClusterKey): ClusterKey => {
     const before = known && keyOf(known, key.id)

@@ -1,6 +1,6 @@
 /**
- * The level of a cluster: which commands and fields its managers may write to the log, because all of them understand them. It only rises.
- * A manager that is too old for it would apply the same log to other tables, so it is kept out.
+ * A cluster's level defines which commands and fields all managers support and may therefore write to the log. It only rises. A
+ * manager below the level is refused, because it would build different tables from the same log.
  */
 import { SkeinError } from '../base/errors.js'
 import { releaseLevel, releaseVersion } from '../base/version.js'
@@ -9,7 +9,7 @@ import type { Op } from './command.js'
 import type { Node } from './node.js'
 import { levelOfSpec } from './spec-level.js'
 
-/** What a peer runs, and up to which level it understands a cluster. */
+/** A peer's release, and the highest cluster level that it supports. */
 export interface Software {
   readonly version: string
   readonly level: number
@@ -17,12 +17,12 @@ export interface Software {
 
 export const ownSoftware: Software = { version: releaseVersion, level: releaseLevel }
 
-/** Release 0.1.0 says nothing of itself. */
+/** Assumed for peers that report no software, which release 0.1.0 does not. */
 const firstSoftware: Software = { version: '0.1.0', level: 1 }
 
 /**
- * Label on a manager's record that keeps the cluster from rising above the level it names, so that the older release can be put back. A
- * label, since managers of every release replicate those.
+ * This label on a manager's record caps the cluster's level, so that a downgrade stays possible.
+ * A label is used because managers of every release replicate labels.
  */
 export const holdLabel = 'skein.hold-level'
 
@@ -30,29 +30,29 @@ export function softwareOf({ description }: Pick<Node, 'description'>): Software
   return description === undefined ? undefined : (description.software ?? firstSoftware)
 }
 
-/** Absent until it rose for the first time. */
+/** The record has no `level` field until the level first rises. */
 export function levelOf(cluster: Pick<Cluster, 'level'> | undefined): number {
   return cluster?.level ?? 1
 }
 
-/** What a node's record says that matters here. */
+/** The fields of a node's record that decide the level. */
 type Candidate = Pick<Node, 'name' | 'role' | 'labels' | 'description'> & Partial<Pick<Node, 'becoming'>>
 
 export type LevelFinding =
   /** All managers understand `level`, which is higher than the cluster's. */
   | { readonly type: 'rise'; readonly level: number }
-  /** It stays where it is, as long as these managers' records say what they do; none: nothing newer is known. */
+  /** The level stays because of the listed managers. The list is empty if this release knows no higher level. */
   | { readonly type: 'stay'; readonly level: number; readonly because: readonly LevelObstacle[] }
 
 export interface LevelObstacle {
   /** The manager's name. */
   readonly name: string
-  /** `unknown`: it has not registered yet and may understand more. */
+  /** `unknown` means that the manager has not registered yet and may support a higher level. */
   readonly why: 'older' | 'held' | 'unknown'
   readonly version: string | undefined
 }
 
-/** Whether the level may rise. Nodes that are about to be managers count: they may be ones at any moment. */
+/** Decides whether the level may rise. Nodes being promoted count too, because they may become managers at any moment. */
 export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: Iterable<Candidate>): LevelFinding {
   const now = levelOf(cluster)
   let highest = releaseLevel
@@ -69,15 +69,15 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
   return highest > now ? { type: 'rise', level: highest } : { type: 'stay', level: now, because }
 }
 
-/** The level that an operation needs; the others are understood by all releases. */
+/** The level that each operation needs. All releases support the operations not listed here. */
 const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'service.restart': 2,
   'service.write': 2,
 }
 
 /**
- * Why these operations may not enter the log yet: a manager that does not know them would skip them and have other tables from then on.
- * `isPassing`: the managers are only not known to understand them, as in the first moments of a cluster.
+ * Returns an error if the operations need a higher level. An older manager would skip them, and its tables would diverge.
+ * `isPassing` is true if the only obstacles are managers that have not reported their level yet, as in a new cluster.
  */
 export function refuseAbove(
   cluster: Cluster | undefined,
@@ -94,7 +94,7 @@ export function refuseAbove(
   return { error, isPassing: because.every(({ why }) => why === 'unknown') }
 }
 
-/** @param version the wire version agreed with it: no higher than the level that it understands */
+/** @param version The wire version negotiated with the manager, which is at most the level that the manager supports. */
 export function refuseOldManager(
   cluster: Cluster | undefined,
   version: number,

@@ -1,6 +1,6 @@
 /**
- * What has to hold of a spec before it is proposed. Never asked when a command is applied: specs of older logs were accepted without it, and
- * have to give the same tables again. Pure.
+ * Checks that a spec must pass before it is proposed. They never run during apply: older logs hold specs that fail these checks,
+ * and replaying those logs must give the same tables. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { readConstraints } from './constraints.js'
@@ -9,8 +9,8 @@ import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './s
 import { invalid } from './validate.js'
 
 /**
- * The spec as it is to be stored: checked, and with its lists in the order of the present spec where they mean the same.
- * @param was The service's present spec, if it has one. What it says of restarts is not refused again.
+ * Validates a spec for storing. Lists that are equivalent to those of the current spec keep their current order.
+ * @param was The service's current spec, if any. An unchanged restart policy is not checked again.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
@@ -19,7 +19,7 @@ export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
   return markChecked(was === undefined ? spec : inOrderOf(was, spec))
 }
 
-/** Restarts are at least `delayMs` apart: a window in which the allowed number of them never falls would lift the limit without a word. */
+/** Restarts are at least `delayMs` apart. A window too short to hold `attemptsMax` restarts would silently disable the limit. */
 function refuseLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: ResolvedServiceSpec): void {
   if (windowMs === 0 || attemptsMax === 0 || windowMs > attemptsMax * delayMs) return
   const restarts = attemptsMax === 1 ? '1 restart' : `${attemptsMax} restarts`
@@ -28,8 +28,8 @@ function refuseLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: 
 }
 
 /**
- * The spec with those lists replaced by the ones of `was` that differ in order or notation alone. The store compares lists item by item, so
- * another order of networks would restart every task.
+ * Keeps each list of `was` that differs from the new list only in order or notation. The store compares lists item by item, so
+ * reordering the networks would otherwise restart every task.
  */
 export function inOrderOf(was: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { task, placement } = spec

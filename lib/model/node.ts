@@ -2,35 +2,35 @@ import type { NodeCertificate } from './access.js'
 import type { Software } from './level.js'
 import type { Resources } from './resources.js'
 
-/** Nodes of a cluster: all are listed in one message. */
+/** The most nodes in a cluster. The list of all nodes must fit in one message. */
 export const nodesMax = 15_000
-/** Of the names, addresses, labels and descriptions of all nodes together. */
+/** The limit on the total size of all nodes' names, addresses, labels and descriptions. */
 export const nodesBytesMax = 8 * 1024 * 1024
 
 export type NodeRole = 'manager' | 'worker'
 export type Availability = 'active' | 'pause' | 'drain'
 /**
- * - `ready`: takes tasks.
- * - `degraded`: silent or stopped, and perhaps back in a moment: takes no new tasks, keeps its own.
- * - `unknown`: a new leader has not heard of it yet; treated as degraded.
- * - `down`: its tasks are replaced.
+ * - `ready`: the node accepts tasks.
+ * - `degraded`: the node is silent or paused and may return soon. It keeps its tasks but gets no new ones.
+ * - `unknown`: the node has not contacted a new leader yet. It is treated as degraded.
+ * - `down`: the node's tasks are replaced.
  */
 export const nodeStates = ['ready', 'degraded', 'unknown', 'down'] as const
 export type NodeState = (typeof nodeStates)[number]
 
-/** Message of a node that is down because its peer was stopped in order. */
+/** The message of a node that is down because its peer shut down gracefully. */
 export const stoppedNodeMessage = 'stopped'
 
-/** What a peer says of itself when it registers. */
+/** The description that a peer sends when it registers. */
 export interface NodeDescription {
   readonly hostname: string
   readonly os: string
   readonly arch: string
   readonly pid: number
   readonly resources: Resources
-  /** Names of the runtime drivers it offers. */
+  /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
-  /** Absent: release 0.1.0, or as told by a manager of it. */
+  /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
   readonly software?: Software | undefined
 }
 
@@ -38,35 +38,35 @@ export interface NodeDescription {
 export interface Node {
   readonly id: string
   readonly name: string
-  /** What its certificates are issued for. */
+  /** The role in the node's certificates. */
   readonly role: NodeRole
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** host:port where its links arrive. */
+  /** The host:port on which the node accepts links. */
   readonly address: string
-  /** Its present raft id, while it is a manager. */
+  /** The node's current raft id, while it is a manager. */
   readonly raftId: number | undefined
-  /** Which key is this node's, and which root said so last. */
+  /** The node's key, and the root that last certified it. */
   readonly certificate?: NodeCertificate | undefined
   readonly state: NodeState
-  /** Why it is in this state, for people. */
+  /** A human-readable reason for the state. */
   readonly message: string
   readonly description: NodeDescription | undefined
   readonly createdAtMs: number
   readonly stateAtMs: number
   readonly version: number
-  /** The operator's wish, while it is not carried out; undefined: it stays what it is. */
+  /** The desired role while a promotion or demotion is pending. */
   readonly becoming?: NodeRole | undefined
-  /** It keeps nothing on a disk: once its process is gone it cannot come back, and its name is free. */
+  /** The peer has no data directory. After its process ends the node cannot return, and its name may be reused. */
   readonly isEphemeral?: boolean | undefined
-  /** That it is paused or drained is its own word, said while it was active: its own key may take that back, and nobody else's word. */
+  /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
   readonly isOwnAvailability?: boolean | undefined
 }
 
-/** `what` of the error for a name whose holder kept nothing and is not known to be gone: it lives by all signs, or says nothing. */
+/** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */
 export const heldName = { alive: 'held name', silent: 'name of a silent node' } as const
 
-/** Once it is down nothing comes back under its id. A manager is not let go so easily: it counts in the quorum. */
+/** True for a node that is gone for good once it is down. Managers are excluded because they count towards the quorum. */
 export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'isEphemeral' | 'role' | 'becoming'>): boolean {
   return isEphemeral === true && role === 'worker' && becoming === undefined
 }

@@ -1,4 +1,6 @@
-/** Payloads: small values under a name that tasks are given as files. A secret is a payload nobody else may read, a config one that operators may. */
+/**
+ * Payloads are small named values that tasks receive as files. Only tasks may read a secret; operators may also read a config.
+ */
 import { SkeinError } from '../base/errors.js'
 import type { NamedHead } from './head.js'
 import { check, invalid, text } from './validate.js'
@@ -8,13 +10,13 @@ export type PayloadKind = 'secret' | 'config'
 /** Largest payload of each kind, in bytes: Docker Swarm's bounds. */
 export const payloadBytesMax: Readonly<Record<PayloadKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 }
 
-/** What every payload's record has. Its bytes never change: other bytes are another payload. */
+/** Fields shared by secrets and configs. A payload's value is immutable. */
 export type PayloadHead = NamedHead
 
-/** A payload of a stored spec: by id, so that a later one of the same name never takes its place. */
+/** A stored spec refers to a payload by id, so that a later payload with the same name never replaces it. */
 export interface PayloadRef {
   readonly id: string
-  /** Where a task finds it: a secret's file name, a config's path without a leading slash. */
+  /** Where a task finds the payload: a secret's file name, or a config's path without the leading slash. */
   readonly target: string
 }
 
@@ -28,7 +30,10 @@ export function checkPayloadName(value: unknown, path = 'name'): string {
   return check(payloadNameSchema, value, path)
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC when it is no bytes or there are none, ERR_SKEIN_TOO_LARGE; none of them repeats the value */
+/**
+ * Errors never include the value.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the data is empty or not bytes, ERR_SKEIN_TOO_LARGE
+ */
 export function checkPayload(kind: PayloadKind, data: unknown): Uint8Array {
   if (!(data instanceof Uint8Array)) throw invalid('data', 'expected bytes or a text', undefined)
   if (data.length === 0) throw invalid('data', 'expected at least one byte; is the file empty?', undefined)

@@ -1,4 +1,4 @@
-/** A wish as a user writes it becomes a spec that is stored, and its form with every default filled in. */
+/** Validates a user's service spec and fills in its defaults. */
 
 import { parseConstraints, parseSpread } from './constraints.js'
 import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.js'
@@ -23,15 +23,15 @@ import {
 
 /** Most replicas, and highest slot number, of one service. */
 export const replicasMax = 100_000
-/** As many attempts of each slot may have to be remembered. */
+/** Bounded because the store may have to keep this many ended tasks per slot to count the attempts. */
 const attemptsMaxMax = 1000
 const memoryLimitMinBytes = 4 * 1024 * 1024
 const dayMs = 86_400_000
-/** Five heartbeats, and longer than it takes to elect a leader and register with it: a cluster that loses one leader stops no task. */
+/** Five heartbeats. This is longer than an election plus a registration, so a leader change stops no task. */
 const selfFenceLeastMs = 5_000
 const selfFenceMostMs = 3_600_000
 
-// Same language as Swarm's name form, written so that it never backtracks.
+// The same syntax as Swarm's names, written so that the pattern never backtracks.
 const nameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_A-Za-z0-9]*[A-Za-z0-9])?$/
 const nameWords = '1 to 63 letters, digits, - and _, first and last a letter or digit'
 const noNul = /^[^\0]*$/
@@ -40,7 +40,7 @@ const labelKeyWords = 'a label name of 1 to 128 letters, digits, _ . - and /'
 const labelValueForm = /^[^\0]{0,4096}$/
 const labelValueWords = 'text of at most 4096 characters (quote numbers and booleans)'
 
-// Swarm's constraint language; which keys exist and what they match is the scheduler's knowledge.
+// Swarm's constraint syntax. `constraints.ts` checks the keys.
 const constraintForm =
   /^\s*[A-Za-z_][A-Za-z0-9\-_.]+\s*(?:==|!=)\s*[A-Za-z0-9:\-_.*()?+[\]\\^$|/][A-Za-z0-9:\-_\s.*()?+[\]\\^$|/]*$/
 const constraintWords = 'a constraint like "node.labels.zone == eu" or "node.role != manager"'
@@ -48,13 +48,13 @@ const spreadForm = /^\s*[A-Za-z_][A-Za-z0-9\-_.]+\s*$/
 
 const fileForm = /^(?=.{1,128}$)[A-Za-z0-9_][-_.A-Za-z0-9]*$/
 const fileWords = 'a file name of 1 to 128 letters, digits, - _ and ., not beginning with - or .'
-// No part is `.` or `..`, so it leads nowhere but down; none is longer than a file's name may be.
+// No segment may be `.` or `..`, so the path cannot leave its directory. No segment can exceed the limit on file names.
 const pathForm = /^(?=.{1,255}$)\/?(?:\.{0,2}[-_A-Za-z0-9][-_.A-Za-z0-9]*\/)*\.{0,2}[-_A-Za-z0-9][-_.A-Za-z0-9]*$/
 const pathWords =
   'a path like nginx.conf or /etc/app/app.conf, of at most 255 letters, digits, - _ . and /, without . or .. as a part'
 const payloadUsesMax = 64
 
-// The operating system's own list differs between machines; what replicas decide may not.
+// A fixed list, because the operating system's list differs between machines and all replicas must decide alike.
 const signalNames =
   'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS'
 const signalForm = new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`)
@@ -123,10 +123,10 @@ const specSchema = object({
 /** Finds the id of what a spec names, or throws. */
 export type IdFinder = (kind: PayloadKind | 'network', name: string) => string
 
-/** Specs that `markChecked` was told of, and nobody changes. */
+/** Specs passed to `markChecked`. They must not be modified afterwards. */
 const checked = new WeakSet<object>()
 
-/** Its maps may be large, and the next step of the same request checks the spec again: it need not. */
+/** Lets later steps of the same request skip validation of this spec, which is slow for large maps. */
 export function markChecked(spec: ServiceSpec): ServiceSpec {
   checked.add(spec)
   return spec
@@ -134,7 +134,7 @@ export function markChecked(spec: ServiceSpec): ServiceSpec {
 
 /**
  * Checks a service spec and fills in its defaults. `spec` is what was given, cleaned of undefined keys; both are new objects.
- * @param idOf Finds the id of a secret, config or network by its name, or throws; where no tables are at hand a name stands for itself.
+ * @param idOf Finds the id of a secret, config or network by name, or throws. By default the name is used as the id.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the key path, and what `idOf` throws
  * @see Docker Swarm's service spec and its limits
  */

@@ -1,7 +1,7 @@
-/** Secrets: payloads that tasks may read and nobody else. The record holds them sealed; only a manager's data key opens them. */
+/** Secrets are payloads that only tasks may read. The record holds the value sealed with the managers' data key. */
 import { type PayloadHead, payloadBytesMax, refuseLarger } from './payload.js'
 
-/** What sealing may add to a value. */
+/** The most bytes that sealing adds to a value. */
 export const sealingBytesMax = 64
 
 /** The replicated record. */

@@ -1,4 +1,4 @@
-/** What a user wishes for: the spec as it is stored, and the record around it. Defaults are filled by `resolveServiceSpec`. */
+/** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
 
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
@@ -18,22 +18,23 @@ export interface TaskTemplate {
   /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
   readonly command?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
-  /** Working directory on the node that runs it; absolute. */
+  /** The absolute working directory on the task's node. */
   readonly workingDir?: string
   /** Signal that asks the task to stop. Default 'SIGTERM'. */
   readonly stopSignal?: string
   /** Milliseconds between the stop signal and SIGKILL. Default 10,000. */
   readonly stopGraceMs?: number
   /**
-   * Milliseconds without a manager after which the task's own node stops it, from 5,000 to 3,600,000; left out: it runs on. What replaces
-   * it starts only when it is certainly over: for a task of which there must never be two. The longer, the later it is replaced.
+   * Milliseconds without a manager after which the node stops the task, from 5,000 to 3,600,000. By default the task keeps
+   * running. Use this for a task that must never run twice: its replacement starts only when the task has certainly stopped. A
+   * larger value delays the replacement.
    */
   readonly selfFenceAfterMs?: number
-  /** Secrets that its tasks may read: by name, or with the name of the file they are found under. At most 64. */
+  /** Secrets that the tasks may read, each as a name or with a target file name. At most 64. */
   readonly secrets?: readonly (string | SecretUse)[]
-  /** Configs that its tasks are given: by name, or with the path they are found under. At most 64. */
+  /** Configs that the tasks receive, each as a name or with a target path. At most 64. */
   readonly configs?: readonly (string | ConfigUse)[]
-  /** Networks that its tasks belong to, by name. Default: the network `default` alone. At most 16. */
+  /** Names of the networks that the tasks join. At most 16. Default: only the network `default`. */
   readonly networks?: readonly string[]
   readonly resources?: {
     readonly reserve?: { readonly cpus?: number; readonly memoryBytes?: number }
@@ -46,14 +47,14 @@ export interface TaskTemplate {
 export interface SecretUse {
   /** The secret's name. */
   readonly secret: string
-  /** Name of the file, or key of the map, in which a task finds it. Default: the secret's name. */
+  /** The file name or map key under which a task finds the secret. Default: the secret's name. */
   readonly target?: string
 }
 
 export interface ConfigUse {
   /** The config's name. */
   readonly config: string
-  /** Path of the file, or key of the map, in which a task finds it; a slash it begins with is left out. Default: the config's name. */
+  /** The file path or map key under which a task finds the config. A leading slash is dropped. Default: the config's name. */
   readonly target?: string
 }
 
@@ -121,18 +122,18 @@ export interface ResolvedServiceSpec {
   }
 }
 
-/** The replicated record of a wish. */
+/** The replicated record of a service. */
 export interface Service {
   readonly id: string
-  /** As the user gave it. */
+  /** The spec as the user gave it, without defaults. */
   readonly spec: ServiceSpec
   readonly previous: ServiceSpec | undefined
-  /** Rises when what a task is made of changes (task, placement, restart); scaling does not raise it. */
+  /** Increases when the task template, placement or restart policy changes, and on `service.restart`. Scaling leaves it alone. */
   readonly specVersion: number
   readonly createdAtMs: number
   readonly updatedAtMs: number
-  /** Raft index of the last change of the spec: what an update is compared against. */
+  /** Raft index of the last change to the spec. A conditional update is compared against this version. */
   readonly version: number
-  /** Tasks of earlier spec versions are replaced, though their program be the same: `service.restart` of all tasks. Undefined: never asked for. */
+  /** Set by `service.restart` of all tasks. Tasks of earlier spec versions are replaced even if their template is unchanged. */
   readonly restartedVersion?: number | undefined
 }

@@ -5,8 +5,8 @@ import { hasLaterFields } from './spec-level.js'
 import { hasTemplate } from './task-templates.js'
 
 /**
- * The level that a node must understand to run this task as it is meant. Before the cluster's level has risen a task means what its oldest
- * manager takes it for.
+ * The level that a node must support to run this task correctly. At cluster level 1 any node qualifies, because the oldest
+ * manager would accept any node too.
  */
 export function levelOfTask(cluster: Pick<Cluster, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
   if (levelOf(cluster) < 2) return 1

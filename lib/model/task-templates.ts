@@ -1,6 +1,6 @@
-/** Texts like `web-{{.Task.Slot}}` in the variables of a task: each node fills them in for the tasks that it runs. */
+/** Templates such as `web-{{.Task.Slot}}` in a task's environment. The node that runs the task expands them. */
 
-/** What a node knows of a task that it runs. */
+/** The values that templates can refer to. */
 export interface TaskFacts {
   readonly 'Service.ID': string
   readonly 'Service.Name': string
@@ -22,11 +22,11 @@ const names = {
   'Task.Slot': true,
 } as const satisfies Readonly<Record<keyof TaskFacts, true>>
 
-/** What may stand between the braces; everything else is left as it is, since it may be another program's template. */
+/** The supported placeholders. Other text in braces stays unchanged, because it may be another program's template. */
 export const templateNames = Object.keys(names) as readonly (keyof TaskFacts)[]
 
 const template = /\{\{\s*\.([A-Za-z]+\.[A-Za-z]+)\s*\}\}/g
-/** Speaks of what Swarm's templates speak of. */
+/** Matches any template that refers to Swarm's Service, Node or Task objects. */
 const likeTemplate = /\{\{[^{}]*\.(?:Service|Node|Task)\b[^{}]*\}\}/g
 
 /** @see Docker's documentation of `docker service create`, "Create services using templates" */
@@ -38,7 +38,7 @@ export function hasTemplate(text: string): boolean {
   return text.search(likeTemplate) >= 0
 }
 
-/** Those that Swarm may know and nobody here fills in. */
+/** Returns the templates that look like Swarm's but that skein does not expand. */
 export function unknownTemplates(text: string): readonly string[] {
   return (text.match(likeTemplate) ?? []).filter((each) => {
     const name = new RegExp(`^${template.source}$`).exec(each)?.[1]

@@ -1,10 +1,10 @@
 /**
- * A task: one attempt to fill a place (slot) of a service. It has two states, both of which only rise:
- * what was observed, written by one owner per transition, and what is desired, written by managers.
+ * A task is one attempt to fill a slot of a service. It has an observed and a desired state, and both only advance.
+ * Each observed transition has a single writer. Managers write the desired state.
  * Source: Docker Swarm's task model.
  */
 
-/** In order: a state may only be followed by one further right. */
+/** A task may only move to a state later in this list. */
 export const taskStates = [
   'new',
   'pending',
@@ -24,12 +24,12 @@ export const taskStates = [
 
 export type TaskState = (typeof taskStates)[number]
 
-/** States a task may be wished into; `ready` means prepare but do not start. */
+/** The desired state `ready` means: prepare the task, but do not start it. */
 export type DesiredState = 'ready' | 'running' | 'shutdown' | 'remove'
 
 const rankOf = new Map<TaskState, number>(taskStates.map((state, rank) => [state, rank]))
 
-/** Place of a state in the order, from 0. */
+/** The index of a state in `taskStates`. */
 export function rank(state: TaskState): number {
   return rankOf.get(state) ?? -1
 }
@@ -39,18 +39,18 @@ export function canAdvance(from: TaskState, to: TaskState): boolean {
   return !isTerminal(from) && rank(to) > rank(from)
 }
 
-/** Past running: this attempt is over and its resources are free. */
+/** True for the states after `running`: the task has ended and its resources are free. */
 export function isTerminal(state: TaskState): boolean {
   return rank(state) > rank('running')
 }
 
 /** The replicated record of one attempt. Small on purpose: the spec is stored once, under (service, specVersion). */
 export interface Task {
-  /** Dense number given by the store; what log entries and assignments carry. */
+  /** A sequential number from the store. Log entries refer to the task by this handle. */
   readonly handle: number
   /** Service id. */
   readonly service: string
-  /** Place in the service, from 1. */
+  /** The replica number within the service, from 1. */
   readonly slot: number
   /** Attempt in this slot, from 1. */
   readonly generation: number
@@ -59,13 +59,13 @@ export interface Task {
   readonly node: string | undefined
   readonly desired: DesiredState
   readonly observed: TaskState
-  /** Why it is in this state, for people. */
+  /** A human-readable reason for the observed state. */
   readonly message: string
   readonly exitCode: number | undefined
-  /** A replacement waits (desired `ready`) until this leader wall time before it may run; undefined: at once. */
+  /** The leader's time until which a replacement stays in desired state `ready`. Undefined means no delay. */
   readonly startAfterMs: number | undefined
   readonly createdAtMs: number
-  /** When the leader recorded the observed state (leader's wall clock). */
+  /** The leader's time when the observed state was recorded. */
   readonly observedAtMs: number
   readonly version: number
 }
@@ -75,42 +75,44 @@ export function taskId(task: Pick<Task, 'service' | 'slot' | 'generation'>): str
   return `${task.service}.${task.slot}.${task.generation}`
 }
 
-/** The parts of a task id, or undefined if it is none. */
+/** Returns the parts of a task id, or undefined if the id is malformed. */
 export function parseTaskId(id: string): { service: string; slot: number; generation: number } | undefined {
   const parts = /^([0-9a-z]{12})\.(\d{1,9})\.(\d{1,9})$/.exec(id)
   if (parts === null) return undefined
   return { service: parts[1] as string, slot: Number(parts[2]), generation: Number(parts[3]) }
 }
 
-/** Message of a pending task that nobody has looked for a node for yet. */
+/** The message of a pending task that the scheduler has not examined yet. */
 export const waitingMessage = 'waiting for a node'
 
-/** Observed message of a task that was rejected because its node no longer suits it; by it the restart policy knows that the task did not fail by itself. */
+/** The message of a task evicted because its node no longer suits it. The restart policy does not count this as a failure. */
 export const displacedMessage = 'assigned node no longer meets constraints'
 
-/** Its place was taken from it: by losing the node, or because the node no longer suits it. */
+/** True if the task ended because its node was lost or no longer suits it. */
 export function wasDisplaced({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
   return observed === 'orphaned' || (observed === 'rejected' && message === displacedMessage)
 }
 
-/** Observed message of a task that ran when its peer ended, and that no driver took over. */
+/** The message of a task that was running when its peer ended, and that no driver recovered. */
 export const restartedMessage = 'the peer restarted'
 
-/** Begins what is said of a running task whose successor no node could take. */
+/** The prefix of the message for a running task whose replacement fits on no node. */
 export const notReplacedWords = 'not replaced by the new version'
 
-/** Observed message of a task that was stopped because its peer was. */
+/** The message of a task that was stopped because its peer shut down. */
 export const stoppedMessage = 'the peer stopped'
 
-/** Longer than this an attempt did not run: from when it could begin, waiting for a node included, to its recorded end. */
+/** An upper bound on the task's run time: from its earliest possible start, before placement, to its recorded end. */
 export function ranAtMostMs({ createdAtMs, startAfterMs = 0, observedAtMs }: Task): number {
   return observedAtMs - Math.max(createdAtMs, startAfterMs)
 }
 
-/** A task that ran for so long had started well: its later end says nothing of the node, and the next restart delay is the first one again. */
+/**
+ * A task that has run this long started successfully. A later failure resets the restart delay and does not penalise the node.
+ */
 export const settledMs = 60_000
 
-/** Its node's process died under it, as reported after its restart, or concluded when another node took the name of one that keeps nothing. */
+/** True if the task's peer died: the peer reported this after restarting, or its ephemeral node's record was deleted. */
 export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
   return message === restartedMessage || (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
 }

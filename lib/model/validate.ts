@@ -1,4 +1,4 @@
-/** Turns unknown input into model data, or refuses it naming the key path, what was got and the remedy. The only user of valibot here. */
+/** Validates unknown input. Errors give the key path, the value received and the remedy. Only this file of model uses valibot. */
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 
@@ -6,7 +6,7 @@ const depthMax = 32
 const pathLengthMax = 512
 
 /**
- * A copy of plain data without undefined keys, so that what is stored is what encodes.
+ * Copies plain data and drops undefined properties, so that the value is the same after encoding and decoding.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for functions, class instances, numbers that are not finite, and cycles (nesting over 32)
  */
 export function plainData(value: unknown, path: string, depth = 0): unknown {
@@ -19,7 +19,7 @@ export function plainData(value: unknown, path: string, depth = 0): unknown {
   if (value instanceof Uint8Array) return value
   if (Array.isArray(value)) return value.map((item, index) => plainData(item, joinPath(path, index), depth + 1))
   if (!isPlainObject(value)) throw invalid(path, `expected plain data, got ${show(value)}`, undefined)
-  // What is frozen is stored already, and stays as it is.
+  // A frozen map comes from the store and cannot change, so it needs no copy.
   if (isTextMap(value)) return Object.isFrozen(value) ? value : { ...value }
   const copy: Record<string, unknown> = {}
   for (const [key, item] of Object.entries(value)) {
@@ -30,7 +30,7 @@ export function plainData(value: unknown, path: string, depth = 0): unknown {
   return copy
 }
 
-/** Variables and labels, which may be very many. */
+/** Detects maps of strings, such as variables and labels. They can be very large and get a fast path. */
 function isTextMap(value: Readonly<Record<string, unknown>>): boolean {
   for (const key of Object.keys(value)) if (typeof value[key] !== 'string' || key === '__proto__') return false
   return Object.getOwnPropertySymbols(value).length === 0
@@ -53,9 +53,9 @@ export function check<Schema extends v.GenericSchema>(schema: Schema, value: unk
   throw invalid(path, `expected ${issue.message}, got ${show(got)}`, got)
 }
 
-/** The one shape of this error: path, what is wrong, what was got. */
+/** Builds a validation error from the key path, the problem and the value received. */
 export function invalid(where: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_SPEC'> {
-  // Only what is short is repeated: the error is replicated and remembered with the command's outcome.
+  // Include only short values, because the error is stored with the command's outcome on every replica.
   const path = where.length <= pathLengthMax ? where : `${where.slice(0, pathLengthMax)}…`
   const brief = typeof got === 'number' || typeof got === 'boolean' || (typeof got === 'string' && got.length <= 256)
   const detail = brief ? { path, got } : { path }
@@ -74,7 +74,7 @@ export function object<Entries extends v.ObjectEntries>(entries: Entries) {
   )
 }
 
-/** An object of which only these keys are taken: what a newer peer adds is nobody's error. */
+/** An object whose unknown keys are ignored, so that newer peers can add fields. */
 export function openObject<Entries extends v.ObjectEntries>(entries: Entries) {
   const words = `an object with the keys ${Object.keys(entries).join(', ')}`
   return v.pipe(v.custom<Record<string, unknown>>(isPlainObject, words), v.object(entries, words))
@@ -86,7 +86,7 @@ export function textMap(keyForm: RegExp, keyWords: string, valueForm: RegExp, va
     v.pipe(v.string(), v.regex(keyForm, keyWords)),
     v.pipe(v.string(valueWords), v.regex(valueForm, valueWords)),
   )
-  // Maps of stored specs are frozen. Each change of a service brings them again.
+  // Caches the frozen maps of stored specs, which every update of a service would otherwise check again.
   const known = new WeakSet<object>()
   const isFine = (value: unknown): value is Record<string, string> => {
     if (!isPlainObject(value)) return false
@@ -102,13 +102,13 @@ export function textMap(keyForm: RegExp, keyWords: string, valueForm: RegExp, va
       return typeof text === 'string' && keyForm.test(key) && valueForm.test(text)
     })
   const fine = v.custom<Record<string, string>>(() => true)
-  // The library takes 10 µs an entry, and every manager checks a service's variables in one turn. It is asked only to name what is wrong.
+  // valibot takes 10 µs per entry, and a large map would block the event loop. Use valibot only to describe an invalid map.
   return v.lazy((input): typeof fine | typeof named => (isFine(input) ? fine : named))
 }
 
 /**
- * An object whose keys are its user's: each is kept as it is, `constructor` and `prototype` too, but `__proto__` is refused, since what
- * carries messages would rename it. valibot's own `record` leaves all three out without a word.
+ * An object with user-defined keys. `constructor` and `prototype` are kept. `__proto__` is refused, because the wire codec would
+ * rename it. valibot's own `record` silently drops all three.
  */
 export function mapOf<Key extends v.GenericSchema<string, string>, Value extends v.GenericSchema>(key: Key, value: Value) {
   return v.pipe(
@@ -122,11 +122,11 @@ export function mapOf<Key extends v.GenericSchema<string, string>, Value extends
 
 export const protoKeyWords = 'no key __proto__: choose another name'
 
-/** Whether a key `__proto__` is anywhere in it: messages would carry it under another name. */
+/** True if the value contains a key `__proto__` at any depth. The wire codec would rename that key. */
 export function hasProtoKey(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array || depth > depthMax) return false
   if (Object.hasOwn(value, '__proto__')) return true
-  // Most of what there is very much of is text.
+  // Large objects hold mostly strings, which need no recursive call.
   for (const item of Object.values(value)) if (typeof item === 'object' && hasProtoKey(item, depth + 1)) return true
   return false
 }
@@ -145,7 +145,7 @@ export function number(min: number, max: number, unit: string) {
   return v.pipe(v.number(words), v.finite(words), v.minValue(min, words), v.maxValue(max, words))
 }
 
-/** A text of one form, or what stands for it at more length. */
+/** Accepts either a string (the short form) or a value of the other schema (the long form). */
 export function textOr<Text extends v.GenericSchema, Other extends v.GenericSchema>(form: Text, other: Other) {
   return v.lazy((input): Text | Other => (typeof input === 'string' ? form : other))
 }
@@ -164,7 +164,7 @@ export const anything = v.unknown
 function isPlainObject(value: unknown): value is Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
   const prototype: unknown = Object.getPrototypeOf(value)
-  // Another realm's Object.prototype (vm, worker) is not ours, but is the end of its chain too.
+  // Objects from another realm (vm, worker) have a different Object.prototype, but it also ends their prototype chain.
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
@@ -194,7 +194,7 @@ export function nearest(key: string, known: readonly string[]): string | undefin
   return best !== undefined && best.far <= Math.min(2, best.candidate.length - 2) ? best.candidate : undefined
 }
 
-/** Levenshtein distance; keys longer than 40 characters are no typing errors. */
+/** Levenshtein distance. A key longer than 40 characters is not treated as a typo. */
 function distance(a: string, b: string): number {
   if (a.length > 40) return a.length
   let row = Array.from({ length: b.length + 1 }, (_, index) => index)

@@ -1,14 +1,14 @@
-/** Cuts a plan into commands of bounded size: raft heartbeats share the thread and the wire. */
+/** Splits a plan into commands of bounded size, because raft heartbeats share the thread and the link. */
 import type { Op } from '../model/command.js'
 
-/** Bounds of one command. To apply it takes some 10 ms, in which a manager answers nobody. */
+/** The limits of one command. Applying a full command blocks a manager for about 10 ms. */
 export const taskOpsMax = 2_000
 export const planChunkBytesMax = 256 * 1024
 
 /** Generous estimate of an encoded operation without its tasks. */
 const opBytes = 128
 
-/** The operations in order, as few commands as fit the bounds; large operations are cut. */
+/** Packs the operations, in order, into as few commands as the limits allow. Large operations are split. */
 export function chunksOf(ops: readonly Op[]): Op[][] {
   const chunks: Op[][] = []
   let chunk: Op[] = []

@@ -1,12 +1,12 @@
-/** Which nodes a rejected task has not been to yet: it may run there, so no restart policy ends it before they were asked. Pure. */
+/** A rejected task is tried on every suitable node before its restart policy may end the slot. Pure. */
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { couldRun, speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 
 /**
- * Whether another node may accept what `last` was rejected for, and when to ask it: `now`, or `later` where the task was sent to a node that was
- * known to reject it, since no other had room. Undefined: every node that suits the service was tried.
+ * Decides when to try a rejected task on another node. Returns `later` if `last` went to a node already known to reject it,
+ * because the untried nodes had no room. Returns undefined if every suitable node has been tried.
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined) return undefined
@@ -19,10 +19,10 @@ export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec
   return undefined
 }
 
-/** Asked for every slot of a service in turn, so the last answer is kept for as long as the tables stand still. */
+/** Caches the last result until the tables change, because it is needed for each slot of a service in turn. */
 const latest = new WeakMap<View, { readonly key: string; readonly nodes: ReadonlyMap<string, number> }>()
 
-/** Nodes that rejected this version, or on which it soon failed, with the time of the first such end. */
+/** The nodes that rejected this version or on which it failed early, each with the time of its first failure. */
 function triedNodes(view: View, service: string, specVersion: number): ReadonlyMap<string, number> {
   const key = `${view.version} ${service} ${specVersion}`
   const known = latest.get(view)

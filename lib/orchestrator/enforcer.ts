@@ -1,7 +1,8 @@
 /**
- * Which tasks a changed node may no longer keep: labels that no longer meet a task's constraints, resources that shrank below what
- * is reserved. They are rejected, and the restart policy moves them; those that stop themselves are stopped first. Source: SwarmKit's constraint enforcer; unlike there the
- * victims are always the same, and a changed service moves by rolling update, not by force.
+ * Evicts tasks from a node that no longer meets their constraints or has too few resources for their reservations. The tasks are
+ * marked rejected, and the restart policy moves them. Self-fencing tasks are shut down instead.
+ * Source: SwarmKit's constraint enforcer. Here the choice of tasks is deterministic, and a changed service moves by rolling
+ * update.
  */
 import type { Op, TaskObservation } from '../model/command.js'
 import type { Node } from '../model/node.js'
@@ -19,7 +20,7 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
   for (const node of [...view.nodes()]) {
     if (node.state !== 'ready' || node.availability !== 'active') continue
     const out = displaced(view, node, specOf)
-    // Of a task that must not run twice only its node says that it is over: what replaces it waits for that.
+    // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
     const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
     const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
     const ops: Op[] = []
@@ -41,7 +42,7 @@ function rejection({ handle }: Task): TaskObservation {
   return { task: handle, state: 'rejected', message: displacedMessage }
 }
 
-/** The youngest of the tasks that reserve what the node has too little of, until the rest fits. */
+/** Picks tasks that reserve an overcommitted resource, newest first, until the remaining tasks fit. */
 function tooMany(node: Node, tasks: readonly Task[], specOf: SpecReader): Task[] {
   const capacity = node.description?.resources
   if (capacity === undefined) return []

@@ -1,38 +1,38 @@
 /**
- * When a task that stops itself (`selfFenceAfterMs`) is certainly over though nobody could say so: its node was silent for as long as
- * it may run without a manager, for its stop grace, and for what clocks and kills take besides. Pure.
+ * Computes when a self-fencing task on an unreachable node has certainly stopped. The node must have been silent for
+ * `selfFenceAfterMs`, plus the stop grace period, plus margins for clock drift and the kill. Pure.
  */
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 
 /**
- * Milliseconds for which this leader has certainly not answered the node, by its monotonic clock; a new leader counts from its own
- * beginning. Never the wall clock: somebody may set it.
+ * Milliseconds since this leader last replied to the node, or since its term began.
+ * Measured on the monotonic clock, because the wall clock can jump.
  */
 export type Silence = (node: string) => number
 
-/** Everybody was answered a moment ago: nothing is over unless it was said to be. */
+/** Treats every node as just contacted, so a task counts as stopped only when its node reports that. */
 export const noSilence: Silence = () => 0
 
-/** No clock goes faster or slower than true by a larger part than this; quartz is off by a thousandth of it. */
+/** The largest relative clock drift assumed. A quartz clock drifts about a thousandth as much. */
 const clockDriftMax = 0.01
-/** Past the grace a task is being killed, by a process that may be woken late. */
+/** A margin for the kill after the grace period, because the killing process may be scheduled late. */
 const killTimeMs = 2_000
 
-/** Silence of its node after which the task is over. */
+/** How long the node must be silent before the task has certainly stopped. */
 export function fencedAfterMs({ stopGraceMs }: ResolvedServiceSpec['task'], selfFenceAfterMs: number): number {
   // Our clock may be fast where the worker's is slow.
   const drift = (1 + clockDriftMax) / (1 - clockDriftMax)
   return Math.ceil((selfFenceAfterMs + stopGraceMs) * drift) + killTimeMs
 }
 
-/** Whether the task stops itself when its node hears no manager. By its own spec: a changed service says nothing of tasks that run. */
+/** True if the task stops when its node loses the managers. Uses the task's own spec version, because the worker does too. */
 export function fencesItself(view: View, task: Task): boolean {
   return view.spec(task.service, task.specVersion)?.task.selfFenceAfterMs !== undefined
 }
 
-/** Milliseconds until the task is certainly over, if its node stays silent; 0: it is, or it is none that stops itself. */
+/** Milliseconds until the task has certainly stopped if its node stays silent. 0 if it has stopped or is not self-fencing. */
 export function fencedInMs(view: View, task: Task, silence: Silence): number {
   if (task.node === undefined || isSaidToBeOver(view, task)) return 0
   const spec = view.spec(task.service, task.specVersion)?.task
@@ -40,12 +40,18 @@ export function fencedInMs(view: View, task: Task, silence: Silence): number {
   return Math.max(0, fencedAfterMs(spec, spec.selfFenceAfterMs) - silence(task.node))
 }
 
-/** Orphaned is our own word: of a node that is still on record it is said when nothing can run there, of one that was removed at once. */
+/**
+ * The leader sets `orphaned` without a report. For an existing node it waits for the fence first, but removing a node orphans its
+ * tasks at once, so those tasks may still run.
+ */
 function isSaidToBeOver(view: View, { observed, node }: Task): boolean {
   return isTerminal(observed) && (observed !== 'orphaned' || (node !== undefined && view.node(node) !== undefined))
 }
 
-/** Time from which none of these tasks can run any more; -Infinity: now. Nodes that are heard put it off, until they report the end. */
+/**
+ * The time by which all these tasks have certainly stopped, or -Infinity if they already have.
+ * Each contact with a task's node postpones this time, until the node reports the task's end.
+ */
 export function fencedUntilMs(view: View, tasks: readonly Task[], silence: Silence, nowMs: number): number {
   const inMs = tasks.reduce((most, task) => Math.max(most, fencedInMs(view, task, silence)), 0)
   return inMs === 0 ? Number.NEGATIVE_INFINITY : nowMs + inMs

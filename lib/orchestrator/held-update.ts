@@ -1,10 +1,10 @@
-/** Why a running task is not replaced by the version that its service asks for: no node could take it. Pure. */
+/** Explains why a running task is not updated when no node can take the new version. Pure. */
 import { isTerminal, notReplacedWords, type Task } from '../model/task.js'
 import { obstacleFor, summaryOf } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { freshnessOf } from './update.js'
 
-/** In words, for people; undefined when the task is current, or its turn will come. */
+/** Returns a human-readable reason, or undefined if the task is current or can be replaced. */
 export function heldUpdate(view: View, task: Task): string | undefined {
   if (isTerminal(task.observed) || task.desired !== 'running' || task.node === undefined) return undefined
   const freshness = freshnessOf(view, task.service)
@@ -13,7 +13,7 @@ export function heldUpdate(view: View, task: Task): string | undefined {
   return obstacle && `${notReplacedWords}: ${obstacle}`
 }
 
-/** Asked for every task of a service in turn, so the last answer is kept for as long as the tables stand still. */
+/** Caches the last result until the tables change, because it is needed for each task of a service in turn. */
 const latest = new WeakMap<View, { readonly key: string; readonly words: string | undefined }>()
 
 function obstacleOf(view: View, id: string): string | undefined {

@@ -1,6 +1,6 @@
 /**
- * orchestrator: wishes become tasks. Every planner is pure, looks at the whole view, and stays calm: planned twice, the second plan is empty.
- * reconciler.ts is the one loop that carries plans out; it alone holds a timer and a promise.
+ * orchestrator: turns desired state into tasks. Each planner is pure and reads the whole view. Once a plan is applied, planning
+ * again yields nothing. reconciler.ts is the loop that executes plans, and the only file with timers and promises.
  *
  * May import: base, model, store (the view), scheduler. Must never know: links to nodes, drivers.
  * Source: Docker Swarm's orchestrators, restart supervisor, enforcer and reaper, as functions instead of loops with timers in memory.

@@ -1,4 +1,4 @@
-/** A deliberate new try without a change: what a deploy starts anew. Pure. */
+/** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import type { Service } from '../model/service.js'
@@ -8,13 +8,13 @@ import { slotEnd } from './slot-end.js'
 import type { Slot } from './slots.js'
 
 /**
- * What a deploy, update or scale adds after its own operation, in the same command: slots that gave up or wait for their restart delay start
- * again, and attempts count anew. Empty when no attempt was used, so that a deploy which changes nothing writes nothing.
+ * The operations that a deploy, update or scale appends to its command. They reset the restart attempts and start slots that are
+ * exhausted or in a restart delay. Empty if no attempt was used, so that a deploy without changes writes nothing.
  * @param service Service id.
  */
 export function newTry(view: View, service: string): readonly Op[] {
   const record = view.service(service)
-  // Older managers do not know the operation: then a change of the spec is what gives new attempts.
+  // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
   if (record === undefined || levelOf(view.cluster) < 2) return []
   return hasUsed(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
 }
@@ -23,7 +23,7 @@ function hasUsed(view: View, record: Service): boolean {
   const when = view.spec(record.id, record.specVersion)?.restart.when
   let slot = 0
   for (const task of view.tasksOfService(record.id)) {
-    // Among very many tasks only those that ended by themselves, and do not rest for that, are worth a closer look.
+    // A service may have very many tasks. Examine only slots with a task that can have used a restart attempt.
     const mayBeUsed =
       task.observed === 'failed' || task.observed === 'rejected' || (task.observed === 'complete' && when === 'any')
     if (!mayBeUsed || task.slot === slot) continue

@@ -1,12 +1,12 @@
-/** What planners answer, and small helpers to write it down compactly. */
+/** The result types of planners, and helpers that build compact operations. */
 import type { Op } from '../model/command.js'
 import { isTerminal, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 
-/** A bit of a plan, complete in itself; between two of them the caller may let others run. */
+/** One self-contained step of a plan. The caller may yield to the event loop between steps. */
 export interface PlanStep {
   readonly ops: readonly Op[]
-  /** Earliest leader wall time at which planning again would answer differently without any change of the view. */
+  /** The earliest leader time at which the plan would differ even if the view stays the same. */
   readonly wakeAtMs: number | undefined
 }
 
@@ -14,11 +14,11 @@ export interface PlanStep {
 export type Planner = (view: View, nowMs: number) => Iterable<PlanStep>
 
 export interface Plan extends PlanStep {
-  /** True when it stopped early: apply `ops` and plan again. */
+  /** True if planning stopped early. Apply `ops` and plan again. */
   readonly more: boolean
 }
 
-/** Runs a planner to its end, or until `shouldYield` says stop. */
+/** Runs a planner until it finishes or `shouldYield` returns true. */
 export function runPlanner(planner: Planner, view: View, nowMs: number, shouldYield = (): boolean => false): Plan {
   const ops: Op[] = []
   let wakeAtMs: number | undefined
@@ -30,15 +30,15 @@ export function runPlanner(planner: Planner, view: View, nowMs: number, shouldYi
   return { ops, wakeAtMs, more: false }
 }
 
-/** The earlier of two times; undefined is never. */
+/** The earlier of two times, where undefined means never. */
 export function earlier(a: number | undefined, b: number | undefined): number | undefined {
   if (a === undefined || b === undefined) return a ?? b
   return Math.min(a, b)
 }
 
 /**
- * Collects what is to happen to the tasks of one service and writes it as few operations: wishes first, then new tasks,
- * neighbouring slots as one range. Any prefix of the operations is a valid step: planning again finishes the rest.
+ * Collects changes to one service's tasks and emits few operations: stops first, then new tasks, with adjacent slots as one
+ * range. Any prefix of the operations is safe to apply, because the next plan finishes the rest.
  */
 export class TaskChanges {
   readonly #remove: number[] = []
@@ -51,7 +51,9 @@ export class TaskChanges {
     this.#remove.push(task.handle)
   }
 
-  /** Of one that has ended this says that it was replaced, so it comes after its replacement: a plan of which only a part happens goes on. */
+  /**
+   * On an ended task, `shutdown` marks it as replaced. That operation follows the creation, so a partly applied plan can resume.
+   */
   shutdown(task: Task): void {
     if (isTerminal(task.observed)) this.#settled.push(task.handle)
     else this.#shutdown.push(task.handle)

@@ -1,11 +1,11 @@
-/** Whether tasks run what their service asks for now. Pure. */
+/** Compares a task's template with the current template of its service. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { View } from '../store/view.js'
 
 /**
- * True when tasks of this spec version run the program that the service asks for now. A changed placement or restart policy is the same
- * program; after `service.restart` of all tasks earlier versions are another.
+ * True if this spec version has the service's current task template. Placement and restart policy are ignored.
+ * Versions from before a `service.restart` of all tasks always count as different.
  */
 export function isSameProgram(view: View, service: Service, spec: ResolvedServiceSpec, specVersion: number): boolean {
   if (specVersion === service.specVersion) return true

@@ -1,6 +1,6 @@
 /**
- * Which old tasks may be forgotten: those to be removed, once they are over, and of every slot all but its latest history.
- * What the restart policy still needs to count is kept. Source: SwarmKit's task reaper and its 24-hour orphan rule.
+ * Deletes old tasks: ended tasks with desired state `remove`, and each slot's history beyond the limit. Tasks that the restart
+ * policy still counts are kept. Source: SwarmKit's task reaper and its 24-hour orphan rule.
  */
 import { defaultClusterSettings } from '../model/cluster.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -13,9 +13,9 @@ import { countsAsAttempt, unlessPutBack } from './restart.js'
 import { type Slot, slotsOf } from './slots.js'
 import { isOver, isWished } from './task-facts.js'
 
-/** Tasks on a node that has been down for so long are given up. Source: SwarmKit's defaultNodeDownPeriod. */
+/** Tasks become orphaned when their node has been down this long. Source: SwarmKit's defaultNodeDownPeriod. */
 export const orphanAfterMs = 24 * 60 * 60_000
-/** The wall clock may have been set, or be another leader's: by its own the one that gives a node up has missed it for so long as well. */
+/** The leader must also have missed the node this long on its monotonic clock, because a wall clock can jump ahead. */
 export const missedForMs = 60 * 60_000
 const tasksPerStep = 2_000
 const slotsPerStep = 2_000
@@ -39,7 +39,7 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
     const settledAtMs = settlesAtMs(slots, nowMs)
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
     yield { ops: [], wakeAtMs: undefined }
-    // What may still run where nobody hears us is remembered: whatever takes its place waits for it.
+    // Keep a self-fencing task that may still run on an unreachable node, because its replacement must wait for it.
     const { ops } = removal(gone.filter((task) => !tried.has(task) && fencedInMs(view, task, silence) === 0))
     const waits = Number.isFinite(settledAtMs) && gone.some((task) => tried.has(task))
     yield { ops, wakeAtMs: waits ? settledAtMs : undefined }
@@ -53,7 +53,7 @@ function removal(tasks: readonly Task[]): PlanStep {
   return { ops, wakeAtMs: undefined }
 }
 
-/** A task to be removed can go once nothing of it runs, or nobody is left who could say. */
+/** A task marked for removal can be deleted once it has ended, or once its node is removed and can no longer report. */
 function mayGo(view: View, task: Task): boolean {
   return isOver(task) || (task.node !== undefined && view.node(task.node) === undefined)
 }
@@ -61,12 +61,12 @@ function mayGo(view: View, task: Task): boolean {
 function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
   const kept = tasks.filter((task) => task.desired !== 'remove')
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
-  // The last attempt says what the slot needs next: it stays, whatever the history.
+  // Always keep the last attempt, because it determines what the slot needs next.
   const last = kept.at(-1)
   const past = kept.filter((task) => task !== last && !isWished(task) && isOver(task)).reverse()
   const ended = past.filter((task) => isTerminal(task.observed))
   let room = history - (last !== undefined && isTerminal(last.observed) ? 1 : 0)
-  // While the slot waits for a node, what it had before shows a rolling update that this slot is down.
+  // While the slot waits for a node, keep one earlier task. It shows a rolling update that the slot is down rather than new.
   if (last !== undefined && last.node === undefined) room = history < 0 ? history : Math.max(room, 1)
   let attempts = restart.attemptsMax
   const endedMs = kept.filter((task) => isTerminal(task.observed)).map((task) => task.observedAtMs)
@@ -78,11 +78,11 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
     const remembered = history < 0 || room-- > 0
     if (!needed && !remembered) gone.push(task)
   }
-  // What never ran is no history.
+  // Tasks that were never placed are not kept as history.
   return [...gone, ...past.filter((task) => !isTerminal(task.observed))]
 }
 
-/** When every slot will have run for long enough to need no other node; Infinity while one does not run. */
+/** The time at which every slot will have run for `settledMs`. Infinity while any slot is not running. */
 function settlesAtMs(slots: readonly Slot[], nowMs: number): number {
   let latestMs = Number.NEGATIVE_INFINITY
   for (const { tasks } of slots) {
@@ -93,7 +93,7 @@ function settlesAtMs(slots: readonly Slot[], nowMs: number): number {
   return latestMs
 }
 
-/** The newest failure on each node: by them the next attempt finds a node that was not tried. The last attempt of a slot is kept in any case. */
+/** The newest failure on each node, which steers later attempts to untried nodes. Skips last attempts, which are always kept. */
 function failurePerNode(slots: readonly Slot[], specVersion: number): ReadonlySet<Task> {
   const newest = new Map<string, Task>()
   for (const { tasks } of slots) {
@@ -120,7 +120,7 @@ function* planLeftovers(view: View): Generator<PlanStep, void> {
   yield removal(tasks)
 }
 
-/** Until then the node may return and report what became of them. */
+/** Orphans a node's tasks after `orphanAfterMs`. Until then the node may return and report their states. */
 function planOrphans(view: View, id: string, nowMs: number, silence: Silence): PlanStep {
   const node = view.node(id)
   if (node === undefined || node.state !== 'down') return { ops: [], wakeAtMs: undefined }
@@ -130,7 +130,7 @@ function planOrphans(view: View, id: string, nowMs: number, silence: Silence): P
   if (nowMs < dueMs) return { ops: [], wakeAtMs: earlier(dueMs, undefined) }
   const missingMs = missedForMs - silence(id)
   if (missingMs > 0) return { ops: [], wakeAtMs: nowMs + missingMs }
-  // One that stops itself without a manager is over when its node was silent for long enough, by this leader's own clock.
+  // A self-fencing task is orphaned only after its fence has expired on this leader's monotonic clock.
   const fencedInMsOf = (task: Task): number => fencedInMs(view, task, silence)
   const over = tasks.filter((task) => fencedInMsOf(task) === 0)
   const leftMs = tasks.reduce((most, task) => Math.max(most, fencedInMsOf(task)), 0)

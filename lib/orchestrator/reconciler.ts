@@ -1,6 +1,6 @@
 /**
- * The one loop: wakes, plans, submits, sleeps. Leader only; a new leader just starts one, since planners need no memory.
- * It keeps nothing but the latest reasons why tasks wait for a node, which are never written to the log.
+ * The leader's control loop: wake, plan, submit, sleep. Planners are stateless, so a new leader simply starts a new loop.
+ * The loop keeps only the latest placement reports, which are never written to the log.
  */
 import { assert } from '../base/assert.js'
 import { type BackoffOptions, backoffMs } from '../base/backoff.js'
@@ -20,31 +20,31 @@ import { planServices } from './replicated.js'
 import { waitsFor } from './waiting.js'
 
 export interface ReconcilerDeps {
-  /** The tables as they are now; asked anew for every planner. */
+  /** Returns the current tables. Called again for each planner. */
   readonly view: () => View
-  /** Calls the listener after every change of the tables; the returned function ends that. */
+  /** Calls the listener after every change to the tables. Returns a function that unsubscribes. */
   readonly onChange: (listener: () => void) => () => void
-  /** Proposes operations as one command; resolves when they are applied here. An outcome with `ok: false` counts as a failure. */
+  /** Proposes one command and resolves when it is applied locally. An outcome with `ok: false` counts as a failure. */
   readonly submit: (ops: readonly Op[]) => Promise<unknown>
   readonly clock: Clock
-  /** How long nodes were not answered; left out: nothing is over that was not said to be. */
+  /** How long each node has been out of contact. Default: `noSilence`. */
   readonly silence?: Silence
   /**
-   * Resolves when the tables hold all that was decided before the call, by earlier leaders or here. Nothing is planned before; asked again
-   * when it rejects, and after a command of which nobody knows whether it happens.
+   * Resolves when the tables include everything that this or an earlier leader decided before the call. Planning waits for that.
+   * Called again after it rejects, and after a command with an unknown outcome.
    */
   readonly caughtUp?: () => Promise<void>
-  /** Told what went wrong, in words. */
+  /** Receives error messages. */
   readonly logger?: (message: string) => void
 }
 
-/** How long planning may hold the thread before others run: raft heartbeats share it. */
+/** How long planning may block the event loop, which raft heartbeats also need. */
 const sliceMs = 8
-/** Passes follow each other at most so far apart that planning takes half of the time. */
+/** After a pass the loop rests as long as it worked, up to this limit, so that planning takes about half of the time. */
 const restMaxMs = 1_000
-/** A look without cause, at least so often: wall clocks jump. */
+/** The loop plans at least this often, because the wall clock can jump ahead. */
 const sleepMaxMs = 60_000
-/** Where most nodes were down when this leader began, so long is waited for the rest of them. */
+/** If most nodes are down when the term begins, placement waits this long for them to return. */
 const gatherMs = 3_000
 const backoff: BackoffOptions = { firstMs: 100, maxMs: 5_000 }
 
@@ -58,7 +58,7 @@ export class Reconciler {
   #sleep: { readonly done: Deferred<void>; readonly wakesOnChange: boolean } | undefined
   readonly #stopping = deferred()
   #ended: Promise<unknown> = Promise.resolve()
-  /** By `clock.now()`; known from the first pass on. */
+  /** A `clock.now()` time, set by the first pass. */
   #gatherUntilMs: number | undefined
   #reports: ReadonlyMap<string, PlacementReport> = new Map()
 
@@ -66,12 +66,12 @@ export class Reconciler {
     this.#deps = deps
   }
 
-  /** Never rejects. Resolves to undefined after stop(), to the error if a planner failed: then nothing is planned any more. */
+  /** Resolves to undefined after stop(), or to the error of a failed planner, which ends the loop. Never rejects. */
   get ended(): Promise<unknown> {
     return this.#ended
   }
 
-  /** Begins to plan; once. */
+  /** Starts the loop. May be called only once. */
   start(): void {
     assert(this.#state === 'new', 'a reconciler is started once')
     this.#state = 'running'
@@ -93,7 +93,7 @@ export class Reconciler {
       })
   }
 
-  /** Plans nothing more and submits nothing more from now on; resolves when the loop has ended. Any number of times. */
+  /** Stops planning and submitting at once. Resolves when the loop has ended. Idempotent. */
   async stop(): Promise<void> {
     this.#state = 'stopped'
     this.#stopping.resolve()
@@ -101,13 +101,13 @@ export class Reconciler {
     await this.#ended
   }
 
-  /** Why a task waits for a node, as of the last pass; undefined when it does not wait or was not looked at yet. */
+  /** Why the last pass found no node for a task. Undefined if the task is not pending or has not been examined yet. */
   why(task: number): PlacementReport | undefined {
     const record = this.#deps.view().task(task)
     return record?.observed === 'pending' ? this.#reports.get(groupKeyOf(record)) : undefined
   }
 
-  /** Why a task that could run is not told to yet, and how many nodes died under the attempts before it; in words. */
+  /** Explains why a task's start is delayed, and how many nodes died while running its earlier attempts. */
   waitsFor(task: number): string | undefined {
     const { view, clock, silence = noSilence } = this.#deps
     const record = view().task(task)
@@ -139,9 +139,9 @@ export class Reconciler {
       } catch (error) {
         if (!(error instanceof SubmitFailed)) throw error
         logger?.(error.message)
-        // It may still be in the log, and happen: planned without it, the same places would be filled twice.
+        // The command may still commit. Planning without it would fill the same slots twice.
         if (isSkeinError(error.cause, 'ERR_SKEIN_OUTCOME_UNKNOWN')) isCaughtUp = false
-        // Half of the bound at least; there is only one leader, so chance would keep nobody apart.
+        // There is only one leader, so the backoff needs no jitter.
         await this.#pause(backoffMs(failures++, backoff, () => 1))
         continue
       }
@@ -150,7 +150,7 @@ export class Reconciler {
     }
   }
 
-  /** A leader that does not see its predecessor's last decisions would fill places that are taken. */
+  /** Without its predecessor's last commands, a leader would fill slots that are already filled. */
   async #catchUp(): Promise<void> {
     try {
       await Promise.race([this.#deps.caughtUp?.(), this.#stopping.promise])
@@ -159,7 +159,7 @@ export class Reconciler {
     }
   }
 
-  /** Every planner once, each on the tables as its predecessor left them. Answers when to look again without a change. */
+  /** Runs each planner once, on the tables that the previous planner left. Returns when to plan again if nothing changes. */
   async #pass(): Promise<number | undefined> {
     const { view, clock, silence = noSilence } = this.#deps
     const waitMs = this.#gathersForMs()
@@ -177,8 +177,8 @@ export class Reconciler {
   }
 
   /**
-   * A cluster that was stopped comes back node by node: placed at once, everything would run on the first. Milliseconds for which the others
-   * are still waited for, 0 when all are there.
+   * Milliseconds that placement still waits for nodes to return, or 0. A stopped cluster restarts node by node, and placing at
+   * once would put every task on the first node.
    */
   #gathersForMs(): number {
     const { view, clock } = this.#deps
@@ -189,7 +189,7 @@ export class Reconciler {
     return down === 0 ? 0 : Math.max(0, this.#gatherUntilMs - clock.now())
   }
 
-  /** Takes a plan step by step; submits when a command is full or the slice is over, so that little is planned on an old view. */
+  /** Executes a plan step by step. Submits when a command is full or the time slice ends, so that the view stays fresh. */
   async #carryOut(steps: Iterable<PlanStep>): Promise<number | undefined> {
     const { clock } = this.#deps
     let wakeAtMs: number | undefined
@@ -220,7 +220,7 @@ export class Reconciler {
     return wakeAtMs
   }
 
-  /** One command at a time; stops waiting, not the command, when told to stop. */
+  /** Submits one command at a time. `stop` ends the wait but does not cancel the command. */
   async #submit(ops: readonly Op[]): Promise<void> {
     for (const chunk of chunksOf(ops)) {
       if (this.#isStopped) return
@@ -239,7 +239,7 @@ export class Reconciler {
     await this.#rest(Math.min(delayMs, sleepMaxMs), { wakesOnChange: true })
   }
 
-  /** Lets others run; a change does not shorten it. */
+  /** Yields to the event loop. Changes to the tables do not shorten the pause. */
   async #pause(delayMs: number): Promise<void> {
     await this.#rest(delayMs, { wakesOnChange: false })
   }

@@ -1,6 +1,6 @@
 /**
- * Replicated services: as many slots as wished, one task each. One pure function per service covers filling, scaling, replacing
- * what ended or lost its node, and rolling updates, since they compete for the same slots.
+ * Plans replicated services: one slot per desired replica, and one live task per slot. A single pure function handles scaling,
+ * restarts, lost nodes and rolling updates, because they all act on the same slots.
  * Source: SwarmKit's replicated orchestrator.
  */
 import type { Service } from '../model/service.js'
@@ -17,9 +17,9 @@ import { Freshness, nextReplacements, type Place } from './update.js'
 /** Tasks looked at between two steps while searching for tasks of removed services. */
 const tasksPerStep = 2_000
 
-/** Plans every service, one per step, and the end of tasks whose service is gone. */
+/** Plans each service in turn, then removes tasks whose service is gone. */
 export function* planServices(view: View, nowMs: number, silence: Silence = noSilence): Generator<PlanStep, void> {
-  // Read at once: the view may change between two steps, and no service may be planned twice.
+  // Copy the ids first. The view may change between steps, and no service may be planned twice.
   const ids = Array.from(view.services(), ({ id }) => id)
   for (const id of ids) {
     const service = view.service(id)
@@ -33,8 +33,8 @@ const slotsPerStep = 2_000
 const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
 
 /**
- * Plans one service. All operations come with the last step; those before it only read, so that a service of many replicas does not hold the
- * thread. Tasks that change meanwhile are planned as they were, as if they had changed right after the plan.
+ * Plans one service. The last step carries all operations. Earlier steps only read, so that a large service does not block the
+ * event loop. A task that changes between steps is treated as if it had changed just after the plan.
  */
 function* planService(view: View, service: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
@@ -51,7 +51,7 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
   if (places.length < taken.length) removeOthers(taken, places, changes)
   yield nothing
   const freshness = new Freshness(view, service, spec, spec.placement.maxPerNode > 0 ? tasksIn(places) : undefined)
-  // What is replaced now may be what goes.
+  // Update nothing while a scale-down is undecided, because the updated slot might be removed.
   const next =
     undecidedUntilMs === undefined ? nextReplacements(places, freshness, nowMs) : { tasks: [], wakeAtMs: undecidedUntilMs }
   yield nothing
@@ -72,7 +72,7 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
     for (const task of slot.tasks) {
       if (task === keeps || !isWished(task)) continue
-      // Its node came back with the task it was to replace: it leaves no trace, the slot goes on as if nothing had been.
+      // The original task's node has returned. Remove the replacement, so that it does not appear in the slot's history.
       if (stays !== undefined && task.generation > stays.generation) changes.remove(task)
       else if (!(isAway(view, task) && mayComeBack(occupancy, task) && freshness.isCurrent(task))) changes.shutdown(task)
     }
@@ -83,14 +83,14 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
     }
     if (keeps === undefined) fill(slot, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined)
     else if (keeps.desired === 'ready') {
-      // A delay of an earlier spec version is over: whoever changed or restarted the service wants it tried now.
+      // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
       const startAfterMs = keeps.specVersion === service.specVersion ? keeps.startAfterMs : undefined
       const startsAt = startsAtOf(predecessorsOf(keeps, slot), startAfterMs, keeps.createdAtMs)
       if (startsAt <= nowMs) changes.run(keeps)
       else wakeAtMs = earlier(wakeAtMs, startsAt)
     }
   }
-  // Of a service that was changed or removed meanwhile this plan says nothing; the change wakes the next one.
+  // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
   if (view.service(service.id) === service) yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs }
 }
 
@@ -98,7 +98,10 @@ function tasksIn(places: readonly Place[]): ReadonlySet<Task> {
   return new Set(places.flatMap(({ occupancy }) => (occupancy.state === 'filled' ? [occupancy.task] : [])))
 }
 
-/** A task whose node is down keeps its wish until another runs in its place, or the slot needs none; where no other may follow, for good. */
+/**
+ * A task on a down node keeps its desired state until a replacement runs or the slot is finished.
+ * If no replacement is allowed, the task keeps that state indefinitely.
+ */
 function mayComeBack(occupancy: Occupancy, task: Task): boolean {
   if (occupancy.state === 'ended') return occupancy.last === task || occupancy.verdict.kind === 'exhausted'
   return occupancy.state === 'empty' || (occupancy.state === 'filled' && occupancy.task.observed !== 'running')
@@ -116,10 +119,10 @@ function removeOthers(taken: readonly Place[], kept: readonly Place[], changes: 
   }
 }
 
-/** The places that stay and, if there are too few, the lowest free numbers, all by number. @param all By number. */
+/** Yields the kept slots, plus the lowest free slots needed to reach `replicas`, by number. `all` must be sorted by number. */
 function* withNewPlaces(places: readonly Place[], all: readonly Place[], replicas: number): Generator<Place> {
   if (places.length >= replicas) return yield* places
-  // Then every place that is taken stays.
+  // There are too few slots, so every occupied slot is kept.
   let missing = replicas - places.length
   let at = 0
   for (let number = 1; missing > 0 || at < all.length; number++) {
@@ -130,7 +133,7 @@ function* withNewPlaces(places: readonly Place[], all: readonly Place[], replica
   }
 }
 
-/** The store wishes a removed service's tasks removed; this is for any that slipped in with an older plan. */
+/** The store marks a removed service's tasks for removal. This planner catches any task that an older plan added. */
 function* planLeftovers(view: View): Generator<PlanStep, void> {
   let looked = 0
   let tasks: number[] = []

@@ -1,7 +1,7 @@
 /**
- * Restart policy: whether a slot gets another task, and from when it may run. No memory: history is read from the slot's retained
- * tasks, deadlines stand in the tasks, so that a new leader goes on where the old one stopped.
- * Source: SwarmKit's restart supervisor. Other than there, losing a node is no crash: it costs no delay and no attempt.
+ * The restart policy decides whether a slot gets another task, and when that task may start. History and deadlines are read from
+ * the stored tasks, so a new leader continues where the old leader stopped.
+ * Source: SwarmKit's restart supervisor. Unlike in SwarmKit, losing a node costs no delay and no attempt.
  */
 import { meetsConstraints } from '../model/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
@@ -15,12 +15,12 @@ import { restartDelayMs } from './restart-delay.js'
 import { endedByItself, isOver, nodeIsGone } from './task-facts.js'
 
 export type Verdict =
-  /** `createAfterMs`: not even prepared before this time. */
+  /** The next task is not even created before `createAfterMs`. */
   | { readonly again: true; readonly startAfterMs: number | undefined; readonly createAfterMs?: number }
-  /** `finished`: it did what it should. `exhausted`: it failed and may not try again. */
+  /** `finished`: the task completed. `exhausted`: the restart policy allows no more attempts. */
   | { readonly again: false; readonly kind: 'finished' | 'exhausted'; readonly why: string }
 
-/** What follows this task of a slot, given that no other of the slot has begun and can run. `tasks`: all of the slot, oldest first. */
+/** Decides what follows `last`, given that the slot has no other live, started task. `tasks` is the whole slot, oldest first. */
 export function verdictAfter(
   view: View,
   tasks: readonly Task[],
@@ -34,7 +34,7 @@ export function verdictAfter(
   if (last.observed === 'complete' && restart.when !== 'any' && isSameProgram(view, service, spec, last.specVersion)) {
     return { again: false, kind: 'finished', why: 'it completed' }
   }
-  // Another spec is another try, however the old one ended.
+  // A new spec version always gets an attempt, however the old task ended.
   if (last.specVersion !== specVersion && !wasLetStay(view, last, service, spec)) return { again: true, startAfterMs: undefined }
   if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart.delayMs, nowMs) }
   const next = nextNode(view, service, spec, last)
@@ -44,7 +44,7 @@ export function verdictAfter(
     if (why !== undefined) return { again: false, kind: 'exhausted', why }
   }
   if (nodeIsLost(view, last)) return { again: true, startAfterMs: stillAhead(last, nowMs) }
-  // It ended while it still waited to start (a command nobody finds): preparing another at once would go round without a pause.
+  // A task can end during its delay, for example if its command is missing. Creating the next task at once would be a busy loop.
   const createAfterMs = stillAhead(last, nowMs)
   // A wall clock that was put right since says that it ends later: the delay begins now.
   const endedAtMs = Math.min(last.observedAtMs, nowMs)
@@ -53,20 +53,20 @@ export function verdictAfter(
 }
 
 /**
- * Taken from its node by a drain, a label, or the node's end: that is no failure, so no policy ends the slot there. A task that stopped itself
- * without a manager waits its delay.
+ * True if a drain, a label change or the end of its peer took the task off its node. That is not a failure, so no policy ends the
+ * slot. A task that fenced itself does not count as moved and gets the restart delay.
  */
 function wasMoved(last: Task): boolean {
   return !isTerminal(last.observed) || wasDisplaced(last) || endedWithNode(last) || last.message.startsWith(stoppedMessage)
 }
 
-/** At once, unless the task was moved while it waited, or its nodes die one after the other. */
+/** A moved task starts at once, unless it was still in a delay or is suspected of killing its nodes. */
 function startAfterMove(view: View, tasks: readonly Task[], last: Task, delayMs: number, nowMs: number): number | undefined {
   const waitMs = delayAfterDeathsMs(view, tasks, last, delayMs)
   return waitMs === undefined ? stillAhead(last, nowMs) : nowMs + waitMs
 }
 
-/** Why the restart policy allows no further attempt; undefined: it does. */
+/** Why the restart policy allows no further attempt, or undefined if it allows one. */
 function exhaustedWhy(
   tasks: readonly Task[],
   last: Task,
@@ -78,13 +78,15 @@ function exhaustedWhy(
   if (attemptsMax === 0) return undefined
   const used = attemptsBefore(tasks, last, service, windowMs)
   if (used < attemptsMax) return undefined
-  // A task that was rejected goes to every node once, whatever the limit.
+  // `used` can exceed the limit, because a rejected task is tried once on every node.
   return used === attemptsMax
     ? `${used} of ${attemptsMax} restarts used up`
     : `${used} restarts used up, and no other node is left to try`
 }
 
-/** A later spec changed nothing for it while it ran: from then on it is judged by that one. */
+/**
+ * True if the task kept running through a spec change that did not affect it. The new restart policy then applies to the task.
+ */
 function wasLetStay(view: View, last: Task, service: Service, spec: ResolvedServiceSpec): boolean {
   if (!isSameProgram(view, service, spec, last.specVersion)) return false
   if (isTerminal(last.observed) && !(endedSince(service, last) && endedByItself(last))) return false
@@ -95,14 +97,14 @@ function wasLetStay(view: View, last: Task, service: Service, spec: ResolvedServ
 }
 
 /**
- * Whether the task ended after the last change of its service. Its version alone does not say so: a plan that was made before the change, and
- * applied after it, may have raised that. A wall clock that was put back since costs one try more.
+ * True if the task ended after the last change to its service. Comparing versions is not enough, because a plan made before the
+ * change and applied after it may have raised the task's version.
  */
 function endedSince({ version, updatedAtMs }: Service, task: Task): boolean {
   return task.version > version && task.observedAtMs >= updatedAtMs
 }
 
-/** A replacement that lost its node while it waited hands its waiting time on: a node's end is no way around the delay. */
+/** The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay. */
 function stillAhead({ startAfterMs, createdAtMs }: Task, nowMs: number): number | undefined {
   return startAfterMs !== undefined && unlessPutBack(startAfterMs, createdAtMs, nowMs) > nowMs ? startAfterMs : undefined
 }
@@ -116,8 +118,8 @@ export function unlessPutBack(atMs: number, setAtMs: number, nowMs: number): num
 }
 
 /**
- * True when the task ended by itself, and so is an attempt that counts against `attemptsMax`; false when it was stopped, displaced,
- * or reported its end only after it had been replaced (its node was away).
+ * True if the task ended by itself and so counts against `attemptsMax`. False if it was stopped or displaced, or if its node
+ * reported the end only after the task had been replaced.
  */
 export function countsAsAttempt(tasks: readonly Task[], task: Task): boolean {
   if (task.observed !== 'failed' && task.observed !== 'complete' && task.observed !== 'rejected') return false
@@ -126,9 +128,9 @@ export function countsAsAttempt(tasks: readonly Task[], task: Task): boolean {
   return next === undefined || next.createdAtMs >= task.observedAtMs
 }
 
-/** Attempts before `last` since the spec version began, within the window before its end (0: all). */
+/** Counts this spec version's attempts before `last` that ended within `windowMs` of it. A window of 0 counts all. */
 function attemptsBefore(tasks: readonly Task[], last: Task, { specVersion }: Service, windowMs: number): number {
-  // It ran when this version began, so it is the first that counts.
+  // `last` was already running when this version began, so it is the version's first attempt.
   if (last.specVersion !== specVersion) return 0
   return tasks.filter(
     (task, index) =>
@@ -140,20 +142,20 @@ function attemptsBefore(tasks: readonly Task[], last: Task, { specVersion }: Ser
   ).length
 }
 
-/** A task of an earlier version that was let stay, and failed later, was restarted with a delay; one that had ended before is replaced without. */
+/** True if `next` is a restart under this version. A restart has a delay, whereas a replacement caused by the update has none. */
 function isRestartOf(specVersion: number, next: Task | undefined): boolean {
   return next?.specVersion === specVersion && next.startAfterMs !== undefined
 }
 
-/** How long a replacement waits for its predecessor to stop, at least. Source: SwarmKit's defaultOldTaskTimeout. */
+/** The minimum timeout for a predecessor to stop. Source: SwarmKit's defaultOldTaskTimeout. */
 const predecessorWaitMs = 60_000
-/** Past its stop grace a predecessor is being killed; what takes longer than this is not waited for. */
+/** Time allowed for killing a predecessor after its stop grace period. */
 const killTimeMs = 5_000
 
 /**
- * Leader wall time from which a task of the slot may run: past its delay, and past its predecessors' end. Predecessors on a node
- * that is gone are not waited for; others at most a minute, or their stop grace if that is longer. -Infinity: at once.
- * @param createdAtMs When the task was created, or now for one that is about to be.
+ * The leader time at which a task may start, or -Infinity for at once. A task waits for its delay and for its predecessors to
+ * stop. The wait for a predecessor ends after a minute or its stop grace period, whichever is longer, or when its node is gone.
+ * @param createdAtMs When the task was created, or now for a task about to be created.
  */
 export function startsAtMs(
   view: View,
@@ -165,7 +167,7 @@ export function startsAtMs(
   let at = startAfterMs ?? Number.NEGATIVE_INFINITY
   for (const task of predecessors) {
     if (isOver(task) || nodeIsGone(view, task)) continue
-    // Not placed yet, and about to be told not to be: it never runs.
+    // An unplaced predecessor is about to be shut down and will never run.
     if (task.node === undefined) continue
     const stopGraceMs = view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0
     at = Math.max(at, createdAtMs + Math.max(predecessorWaitMs, stopGraceMs + killTimeMs))

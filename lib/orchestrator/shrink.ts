@@ -1,25 +1,28 @@
-/** Which slots stay when a service has more than it needs. Pure. Source: SwarmKit's replicated/slot.go, and why Kubernetes' ReplicaSets spare old pods. */
+/**
+ * Chooses the slots to keep in a scale-down. Pure.
+ * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
+ */
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../model/task.js'
 import type { Slot } from './slots.js'
 import type { Place } from './update.js'
 
 /**
- * A process that cannot run ends soon after its start. For this long after a change of the service a scale-down does not choose between tasks that
- * have just started: it might keep the one that is about to fail, and stop a good one. A longer time delays scale-downs right after a start; with a
- * shorter one a busy machine reports the failure too late.
+ * A broken process exits soon after it starts. For this long after a service changes, a scale-down does not choose between newly
+ * started tasks, because it might keep a task that is about to fail. A larger value delays scale-downs. With a smaller value, a
+ * busy machine reports the failure too late.
  */
 export const provenMs = 2_000
 
 export interface Kept {
   readonly places: readonly Place[]
-  /** Until then, or until a task changes, every place is kept: which of them run well is not known yet. */
+  /** All slots are kept until this time or until a task changes, because it is not yet known which tasks are stable. */
   readonly undecidedUntilMs: number | undefined
 }
 
 /**
- * The places that stay, by number. From the most crowded nodes first; places that do not run, then high numbers, before others; places on no
- * node before those, and places that fail before all.
- * @param taken By number.
+ * Returns the slots to keep, sorted by number. Failing slots are removed first, then slots without a node, then slots on the most
+ * crowded nodes. Within a node, slots that are not running go first, then the highest numbers.
+ * @param taken The occupied slots, sorted by number.
  * @param changedAtMs When the service was last changed.
  */
 export function keptOf(taken: readonly Place[], replicas: number, changedAtMs: number, nowMs: number): Kept {
@@ -38,10 +41,10 @@ export function keptOf(taken: readonly Place[], replicas: number, changedAtMs: n
   return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
 }
 
-/** In time that grows with the number of places alone: there may be 100,000. */
+/** Runs in linear time, because a service may have 100,000 slots. */
 function inOrderOfKeeping(places: readonly Place[], nowMs: number): readonly Place[] {
   const counts = new Map<string, number>()
-  /** The first place of each node, then the second of each, and so on. */
+  /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
   const rounds: Place[][] = []
   const homeless: Place[] = []
   const failing: Place[] = []
@@ -68,7 +71,7 @@ function runs({ occupancy }: Place): boolean {
   return occupancy.state === 'filled' && occupancy.task.observed === 'running'
 }
 
-/** Its last attempt failed, and the present one, if there is one, has not run for long: it runs only for a moment, perhaps. */
+/** True if the slot's last attempt failed and its current task, if any, has not yet run for `settledMs`. */
 function isFailing({ slot, occupancy }: Place, nowMs: number): boolean {
   switch (occupancy.state) {
     case 'vacant':
@@ -86,7 +89,7 @@ function before(task: Task, { tasks }: Slot): Task | undefined {
   return tasks.findLast(({ generation }) => generation < task.generation)
 }
 
-/** By itself: a task that lost its node has not failed. */
+/** A task that lost its node has not failed. */
 function hasFailed(task: Task | undefined): boolean {
   if (task === undefined || (task.observed !== 'failed' && task.observed !== 'rejected')) return false
   return !wasDisplaced(task) && !endedWithNode(task)
@@ -96,7 +99,7 @@ function hasRunFor(ms: number, { observed, observedAtMs }: Task, nowMs: number):
   return observed === 'running' && nowMs - observedAtMs >= ms
 }
 
-/** When the place's task has run long enough. One that still starts has all the time; one without a node is not waited for. */
+/** When the slot's task will have run for `provenMs`. Infinity while the task is starting, and now if it has no node. */
 function provenAt({ occupancy }: Place, nowMs: number): number {
   if (occupancy.state !== 'filled' || occupancy.task.node === undefined) return nowMs
   const { observed, observedAtMs } = occupancy.task

@@ -1,24 +1,24 @@
-/** How slots came to rest: what `converge`, `service ps` and `task why` ask. Pure, read from the retained tasks alone. */
+/** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
 import { isTerminal, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { occupancyOf } from './slots.js'
 
-/** The last task of a slot that gets no other. */
+/** The final task of a slot. */
 export interface SlotEnd {
   readonly task: Task
-  /** `finished`: it completed and need not run again. `exhausted`: it failed and may not try again. */
+  /** `finished`: the task completed and need not run again. `exhausted`: the restart policy allows no more attempts. */
   readonly kind: 'finished' | 'exhausted'
-  /** For people: `3 of 3 restarts used up`. */
+  /** A human-readable reason, such as `3 of 3 restarts used up`. */
   readonly why: string
 }
 
-/** How a slot came to rest; undefined while it has a task, or gets another. @param service Service id. */
+/** How a slot ended, or undefined if it has or will get a live task. @param service Service id. */
 export function slotEnd(view: View, service: string, slot: number): SlotEnd | undefined {
   const record = view.service(service)
   const spec = record && view.spec(service, record.specVersion)
   if (record === undefined || spec === undefined) return undefined
   const tasks = [...view.tasksOfSlot(service, slot)]
-  // The time only moves when a next task may start, never whether there is one.
+  // The time affects only when the next task starts, not whether there is one, so any value works.
   const occupancy = occupancyOf(view, { number: slot, tasks }, record, spec, 0)
   if (occupancy.state !== 'ended') return undefined
   return { task: occupancy.last, kind: occupancy.verdict.kind, why: occupancy.verdict.why }

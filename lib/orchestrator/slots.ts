@@ -1,4 +1,4 @@
-/** A service's tasks grouped by place, and what each place needs. Source: Swarm's slots, with the verdict spelled out as a union. */
+/** Groups a service's tasks by slot and determines what each slot needs. Source: Swarm's slots. */
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { isTerminal, rank, type Task } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
@@ -6,30 +6,32 @@ import type { View } from '../store/view.js'
 import { type Verdict, verdictAfter } from './restart.js'
 import { isWished } from './task-facts.js'
 
-/** The tasks of one place, oldest attempt first. */
+/** The tasks of one slot, oldest attempt first. */
 export interface Slot {
   readonly number: number
   readonly tasks: readonly Task[]
 }
 
-/** What a slot is like, as far as the orchestrator has to act. */
+/** The state of a slot, which decides the orchestrator's next action. */
 export type Occupancy =
-  /** No task, or only tasks that are to be removed: a free number. */
+  /** The slot has no tasks, or only tasks marked for removal. Its number is free. */
   | { readonly state: 'vacant' }
-  /** A task that is wished to run and still can. */
+  /** The slot has a task that should run and still can. */
   | { readonly state: 'filled'; readonly task: Task }
-  /** Its last task has ended, or lost its node, and another takes its place. */
+  /** The last task has ended or lost its node, and needs a replacement. */
   | {
       readonly state: 'empty'
       readonly last: Task
       readonly startAfterMs: number | undefined
-      /** The other is not created before this time; undefined: at once. */
+      /** The replacement is not created before this time. Undefined means at once. */
       readonly createAfterMs: number | undefined
     }
-  /** Its last task has ended and the restart policy lets it rest. */
+  /** The last task has ended, and the restart policy starts no other. */
   | { readonly state: 'ended'; readonly last: Task; readonly verdict: Extract<Verdict, { readonly again: false }> }
 
-/** Slots with at least one task, by number. The caller may pause between two: tasks are created and forgotten by one planner at a time. */
+/**
+ * Yields non-empty slots by number. The caller may pause between slots, because only one planner at a time adds or deletes tasks.
+ */
 export function* slotsOf(view: View, service: string): Generator<Slot, void> {
   let tasks: Task[] = []
   for (const task of view.tasksOfService(service)) {
@@ -45,8 +47,9 @@ export function* slotsOf(view: View, service: string): Generator<Slot, void> {
 }
 
 /**
- * Of two attempts that can run the one that got further stays, if equal the later one: a task whose node came back goes on, unless
- * its replacement runs already. In the order of raft's log: what a node that was down has ended is recorded before that it is back.
+ * Picks the attempt in the more advanced state, or the later attempt on a tie. A task whose node returns therefore continues
+ * unless its replacement is already running. The states are current, because a returning node's reports commit before it is
+ * marked ready.
  */
 function furthest(a: Task, b: Task): Task {
   return rank(b.observed) >= rank(a.observed) ? b : a
@@ -63,6 +66,6 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
   const verdict = verdictAfter(view, slot.tasks, last, service, spec, nowMs)
   if (verdict.again)
     return filled ?? { state: 'empty', last, startAfterMs: verdict.startAfterMs, createAfterMs: verdict.createAfterMs }
-  // It completed where nobody heard it: what was to take its place, and has not begun, would do its work twice.
+  // The task completed while its node was unreachable. Drop a replacement that has not started, or the work would be done twice.
   return filled === undefined || verdict.kind === 'finished' ? { state: 'ended', last, verdict } : filled
 }

@@ -1,7 +1,7 @@
 /**
- * Rolling update: what is the next safe move. Stop-first, one running slot at a time, and the next only when every replacement so
- * far runs, but for slots that lost their node and found no other for a while; the first are watched before more follow. Slots that do not
- * run lose nothing and are replaced at once. Progress is nothing but the tasks themselves.
+ * Chooses the next step of a rolling update. Running slots are replaced one at a time, stop-first, once all earlier replacements
+ * run. Slots that find no node within `searchMs` of losing theirs do not block the update. The first replacements are monitored
+ * before more follow. Slots that are not running are replaced at once. Progress is derived from the tasks alone.
  */
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
@@ -15,22 +15,22 @@ import { unlessPutBack } from './restart.js'
 import type { Occupancy, Slot } from './slots.js'
 import { endedByItself, isWished } from './task-facts.js'
 
-/** A slot that lost its node, and found no other within this time, has nowhere to go: later updates go on without it. */
+/** A slot that lost its node and finds no other within this time no longer blocks updates. */
 export const searchMs = 30_000
 
-/** A slot that runs a new program is on trial for so long. */
+/** A task of the new version is on trial until it has run this long. */
 export const trialMs = 5_000
 
-/** A slot in which the new program has failed counts again when it has run for so long. */
+/** After the new version has failed in a slot, the update waits until that slot has run this long. */
 export const trialAfterFailureMs = 30_000
 
-/** A slot with what it is like. */
+/** A slot and its state. */
 export interface Place {
   readonly slot: Slot
   readonly occupancy: Occupancy
 }
 
-/** Tells tasks that must be replaced from those that may stay; remembers its comparisons for one plan. */
+/** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
 export class Freshness {
   readonly #view: View
   readonly #service: Service
@@ -42,7 +42,7 @@ export class Freshness {
 
   readonly #kept: ReadonlySet<Task> | undefined
 
-  /** @param kept The tasks that stay after this plan; left out: all that are there. */
+  /** @param kept The tasks that remain after this plan. Default: all tasks. */
   constructor(view: View, service: Service, spec: ResolvedServiceSpec, kept?: ReadonlySet<Task>) {
     this.#kept = kept
     this.#view = view
@@ -51,8 +51,8 @@ export class Freshness {
   }
 
   /**
-   * True when the task is what the service's current spec asks for: of the current version, or the same program at a place that
-   * the current placement allows. A changed restart policy alone restarts nothing: the policy is always read from the current spec.
+   * True if the task has the current spec version, or has the same template and a node that the current placement allows.
+   * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
    */
   isCurrent(task: Task): boolean {
     if (task.specVersion === this.#service.specVersion) return true
@@ -63,18 +63,18 @@ export class Freshness {
     return meetsConstraints(node, constraints)
   }
 
-  /** How long a slot that is down holds up that this running task is replaced; undefined: until the slot runs. */
+  /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
   holdsUpUntilMs({ tasks }: Slot, next: Task, nowMs: number): number | undefined {
     const hasPlace = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
     if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasPlace)) return undefined
-    // One that never had a node may wait for long, and replaces nothing.
+    // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
     if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
     const last = tasks.at(-1)
     if (last === undefined || last.node !== undefined) return undefined
     return unlessPutBack(last.createdAtMs + searchMs, last.createdAtMs, nowMs)
   }
 
-  /** False while no node could take the new version in the task's place: a mistyped constraint must not stop what runs. */
+  /** False while no node could take the task's replacement. A mistyped constraint must not stop a running task. */
   canReplace(task: Task): boolean {
     if (task.node === undefined) return true
     const key = `${task.node} ${task.specVersion}`
@@ -88,7 +88,7 @@ export class Freshness {
     return can
   }
 
-  /** No node may take one more task of the service, as `maxPerNode` says: a slot that waits for one waits for good. */
+  /** True if every eligible node has reached `maxPerNode`, so a slot without a node would wait forever. */
   get #isFull(): boolean {
     const { maxPerNode } = this.#spec.placement
     this.#full ??=
@@ -125,15 +125,15 @@ export class Freshness {
   }
 }
 
-/** True when the task is what its service asks for now (see Freshness.isCurrent); false when its service is gone. */
+/** True if the task matches its service's current spec (see Freshness.isCurrent). False if the service is gone. */
 export function isCurrent(view: View, task: Task): boolean {
   return freshnessOf(view, task.service)?.isCurrent(task) ?? false
 }
 
-/** Readers ask for every task of a service in turn, so the last answer is kept for as long as the tables stand still. */
+/** Caches the last result until the tables change, because it is needed for each task of a service in turn. */
 const latest = new WeakMap<View, { readonly key: string; readonly freshness: Freshness | undefined }>()
 
-/** By service id; undefined when the service is gone. */
+/** Takes a service id. Returns undefined if the service is gone. */
 export function freshnessOf(view: View, id: string): Freshness | undefined {
   const key = `${view.version} ${id}`
   const known = latest.get(view)
@@ -146,9 +146,9 @@ export function freshnessOf(view: View, id: string): Freshness | undefined {
 }
 
 export interface Replacements {
-  /** To replace now. */
+  /** The tasks to replace now. */
   readonly tasks: readonly Task[]
-  /** When there may be more without any change. */
+  /** When more tasks may become replaceable even if the view stays the same. */
   readonly wakeAtMs: number | undefined
 }
 
@@ -170,8 +170,9 @@ export function nextReplacements(places: readonly Place[], freshness: Freshness,
 }
 
 /**
- * When the next slot may follow: no more are on trial at a time than have proved themselves, so that a version which crashes late is found
- * out in few slots, and many slots take hardly longer than some. Where the new program has failed, nothing follows until that slot is up again.
+ * When the next slot may be updated. No more slots are on trial than have passed their trial. A version that crashes late
+ * therefore affects few slots, while a large service still updates quickly. After a failure the update waits for
+ * `trialAfterFailureMs`.
  */
 function trialUntilMs(places: readonly Place[], freshness: Freshness, nowMs: number): number {
   let proved = 0
@@ -194,7 +195,7 @@ function trialUntilMs(places: readonly Place[], freshness: Freshness, nowMs: num
       )
 }
 
-/** It should run and does not: a rolling update waits for it. Not where a task was moved off its node and none may follow: that says nothing of the version. */
+/** True if the slot should run but does not, which blocks an update. A slot that ended by losing its node does not count. */
 function isDown(occupancy: Occupancy): boolean {
   if (occupancy.state === 'filled') return occupancy.task.observed !== 'running' || occupancy.task.desired !== 'running'
   if (occupancy.state !== 'ended') return occupancy.state === 'empty'

@@ -1,10 +1,10 @@
-/** Why a task that could run is not told to yet. Pure. */
+/** Explains why a task is held in desired state `ready`. Pure. */
 import { isTerminal, type Task, taskId } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { startsAtMs } from './restart.js'
 
-/** In words, for people; undefined when nothing holds it back. */
+/** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
   const before = [...view.tasksOfService(task.service)].filter(

@@ -1,4 +1,4 @@
-/** Why tasks found no node: counts per reason that sum to the nodes looked at, as data (`task why`) and as one line (`service ps`). */
+/** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
 import { assert } from '../base/assert.js'
 import type { Resources } from '../model/resources.js'
 import { type Filters, refusal } from './filters.js'
@@ -10,12 +10,12 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   | { readonly kind: 'down' | 'unknown' | 'drained' | 'paused' | 'degraded' | 'release' }
   | { readonly kind: 'driver'; readonly driver: string }
   | { readonly kind: 'constraint'; readonly constraint: string }
-  /** Need of one task, and what the best of these nodes has left; CPU in cpuNanos, memory in bytes. */
+  /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
   | { readonly kind: 'cpu' | 'memory'; readonly need: number; readonly mostFree: number }
   | { readonly kind: 'maxPerNode'; readonly limit: number }
 )
 
-/** What became of a group in the last pass that could not place all of it. Kept in memory only, never in the log. */
+/** The result of the last pass for a group with unplaced tasks. Reports are kept in memory and never enter the log. */
 export interface PlacementReport {
   /** `service.specVersion` */
   readonly group: string
@@ -26,13 +26,13 @@ export interface PlacementReport {
   readonly evaluated: number
   readonly reasons: readonly PlacementReason[]
   readonly need: Resources
-  /** Leader's wall clock. */
+  /** The leader's time of the pass. */
   readonly atMs: number
 }
 
 const namesMax = 3
 
-/** Asks every node why it takes no more of the group; to be called when none does. */
+/** Collects each node's reason for refusing the group. Call this only when no node has room left. */
 export function explain(table: NodeTable, filters: Filters, group: Group, placed: number, nowMs: number): PlacementReport {
   const reasons = new Map<string, Tally>()
   for (const [row, node] of table.nodes.entries()) {
@@ -56,7 +56,7 @@ export function explain(table: NodeTable, filters: Filters, group: Group, placed
     placed,
     unplaced: group.tasks.length - placed,
     evaluated: table.nodes.length,
-    // What most nodes lack comes first; equals in the order the filters ask.
+    // The most common reason comes first. Ties are ordered by refusal code.
     reasons: [...reasons.values()].sort((a, b) => b.nodes - a.nodes || a.code - b.code).map((tally) => reasonOf(tally, group)),
     need: { cpuNanos: reserve.cpuNanos, memoryBytes: reserve.memoryBytes },
     atMs: nowMs,
@@ -99,7 +99,7 @@ function reasonOf({ code, constraint, nodes, names, mostFree }: Tally, { spec }:
   }
 }
 
-/** One line for people: `no suitable node: 3 nodes lack memory (need 64 MiB, most free 12 MiB); 1 node drained`. */
+/** A one-line summary: `no suitable node: 3 nodes lack memory (need 64 MiB, most free 12 MiB); 1 node drained`. */
 export function summaryOf({ evaluated, reasons }: Pick<PlacementReport, 'evaluated' | 'reasons'>): string {
   if (evaluated === 0) return 'no suitable node: the cluster has no nodes'
   return `no suitable node: ${reasons.map(describeReason).join('; ')}`

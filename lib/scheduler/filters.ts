@@ -1,8 +1,8 @@
-/** May a task of this group run on this node, how many of them, and if none: why not. */
+/** Decides how many tasks of a group each node can take, or why a node can take none. */
 import type { Group } from './groups.js'
 import { type NodeTable, standing } from './node-table.js'
 
-/** First reason, in the order they are asked, why a node takes no (further) task of a group; `none`: it takes some. */
+/** Codes for why a node takes no more tasks of a group. `none` means that the node has room. */
 export const refusal = {
   none: standing.open,
   down: standing.down,
@@ -18,7 +18,7 @@ export const refusal = {
   release: 11,
 } as const
 
-/** The filters of one group, compiled against the table: masks once, then one look per node. */
+/** The filters of one group. Masks are computed once, so checking a node takes constant time. */
 export class Filters {
   readonly #table: NodeTable
   readonly #group: Group
@@ -34,7 +34,7 @@ export class Filters {
     this.#releases = table.levelMask(group.spec.task)
   }
 
-  /** Fills `table.room` with how many tasks of the group each node can take, at most the group's size; answers their sum. */
+  /** Sets `table.room` to the number of tasks that each node can take, at most the group's size. Returns the sum. */
   fillRoom(): number {
     const { standing: standings, freeCpuNanos, freeMemoryBytes, ofService, room } = this.#table
     const { reserve } = this.#group.spec.task

@@ -14,39 +14,39 @@ export interface Group {
   readonly tasks: readonly number[]
 }
 
-/** Name of a task's group: what placement reports are filed under. */
+/** The key of a task's group, under which placement reports are stored. */
 export function groupKeyOf(task: Pick<Task, 'service' | 'specVersion'>): string {
   return `${task.service}.${task.specVersion}`
 }
 
-/** Waits for a node; one wished `ready` too, so that it can prepare while its predecessor ends. */
+/** Includes tasks with desired state `ready`, so that they can prepare while their predecessors stop. */
 export function awaitsPlacement(task: Task): boolean {
   return task.observed === 'pending' && task.node === undefined && isWished(task)
 }
 
-/** Takes up room on its node until it has ended, wished or not. */
+/** A task holds its reservation until it has ended, whatever its desired state. */
 export function holdsResources(task: Task): boolean {
   return task.node !== undefined && !isTerminal(task.observed)
 }
 
-/** Counts for spreading and for maxPerNode; a task on its way out does not, else stop-first could never replace in place. */
+/** A stopping task does not count for spreading or `maxPerNode`. Otherwise its replacement could never use the same node. */
 export function countsForSpread(task: Task): boolean {
   return holdsResources(task) && isWished(task)
 }
 
 /**
- * True while a slot has no place of its own: it never had one, or lost its last with the node (down, drained or removed), or because the node
- * changed. Where some tasks of a service must wait it is theirs, not those for which a place was just freed.
+ * True if a slot never had a node, or its last node is down, drained, removed or no longer suitable. When room is scarce these
+ * slots wait, and slots that have just freed their own room go first.
  */
 export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
   const last = [...tasks].findLast(({ node }) => node !== undefined)
   if (last === undefined || wasDisplaced(last) || nodeIsLost(view, last)) return true
   const node = view.node(last.node as string)
-  // On a paused node tasks stay, whatever its labels.
+  // Tasks stay on a paused node, whatever its labels.
   return node?.availability === 'active' && !maySuit(view, node, last, (task) => view.spec(task.service, task.specVersion))
 }
 
-/** By the spec the task was placed with, or by the present one: then it is let stay, or replaced in its turn. */
+/** True if the node meets the constraints of the task's own spec or the current spec. The task is then not evicted. */
 export function maySuit(view: View, node: Node, task: Task, specOf: SpecReader): boolean {
   const constraints = specOf(task)?.placement.constraints ?? []
   if (constraints.length === 0 || meetsConstraints(node, constraints)) return true
@@ -54,7 +54,7 @@ export function maySuit(view: View, node: Node, task: Task, specOf: SpecReader):
   return service !== undefined && meetsConstraints(node, view.spec(service.id, service.specVersion)?.placement.constraints ?? [])
 }
 
-/** Removed, down or drained: its tasks go elsewhere. Paused or not heard of yet: they stay, as in Swarm. */
+/** True if the task's node is removed, down or drained. Tasks stay on paused and unknown nodes, as in Swarm. */
 export function nodeIsLost(view: View, task: Task): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
@@ -66,8 +66,8 @@ function isWished(task: Task): boolean {
 }
 
 /**
- * Collects groups from waiting tasks. Order: the service whose oldest waiting task was created first (lowest handle), then
- * spec version; so nothing starves behind a newer service and equal views give equal plans.
+ * Groups pending tasks. Groups are ordered by their service's oldest pending task (lowest handle), then by spec version.
+ * No service starves behind a newer service, and equal views give equal plans.
  */
 export class GroupCollector {
   readonly #view: View
@@ -84,13 +84,13 @@ export class GroupCollector {
       this.#services.set(task.service, service)
     }
     service.oldest = Math.min(service.oldest, task.handle)
-    // A set: a table that changes between two steps of the reader may show a task twice.
+    // Use a set, because a task can be seen twice if the tables change between two steps.
     const handles = service.versions.get(task.specVersion)
     if (handles === undefined) service.versions.set(task.specVersion, new Set([task.handle]))
     else handles.add(task.handle)
   }
 
-  /** Groups of one service are neighbours. A task without a spec (its service is just being forgotten) belongs to none. */
+  /** Groups of one service are adjacent. Tasks whose spec has just been deleted are skipped. */
   groups(): readonly Group[] {
     const services = [...this.#services].sort(([, a], [, b]) => a.oldest - b.oldest)
     return services.flatMap(([service, { versions }]) =>

@@ -1,5 +1,5 @@
 /**
- * scheduler: pending tasks meet nodes, and what finds no node says why. All pure.
+ * scheduler: assigns pending tasks to nodes and explains why a task fits nowhere. All pure.
  *
  * May import: base, model, store (the view). Must never know: links, the time of day, drivers.
  * Source: Docker Swarm's filters and spread strategy; the group kernel on columns is ours.

@@ -1,4 +1,4 @@
-/** Nodes as columns: what is left on each and what runs there. Built once for a pass, then kept up with the pass's own choices. */
+/** Free resources and task counts of all nodes, stored as columns. Built once per pass and updated as the pass assigns tasks. */
 
 import { type Attribute, attributeOf, meets, readConstraints } from '../model/constraints.js'
 import { softwareOf } from '../model/level.js'
@@ -9,7 +9,7 @@ import { levelOfTask } from '../model/task-level.js'
 import type { View } from '../store/view.js'
 import { countsForSpread, holdsResources } from './groups.js'
 
-/** May a node take tasks at all? */
+/** Whether a node accepts tasks at all (`open`), or why it does not. */
 export const standing = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
 
 /** Row i of every column is `nodes[i]`; rows are in the order of node ids. Amounts are whole numbers, so sums are exact. */
@@ -24,7 +24,7 @@ export class NodeTable {
   readonly total: Int32Array
   /** Scratch for the service being placed: its tasks per node. */
   readonly ofService: Int32Array
-  /** Scratch for the group being placed: failures there lately, 0 unless many. */
+  /** Scratch for the group being placed: a penalty for its recent failures on each node. */
   readonly penalty: Int32Array
   /** Scratch for the group being placed: how many of its tasks still fit. */
   readonly room: Int32Array
@@ -71,7 +71,7 @@ export class NodeTable {
     if (countsForSpread(task) && !this.isDown(row)) this.total[row]! += 1
   }
 
-  /** What was on such a node is placed anew, whether or not it may come back. */
+  /** Tasks on a node that is down do not count for spreading. They are replaced even though the node may return. */
   isDown(row: number): boolean {
     return this.standing[row] === standing.down
   }
@@ -101,7 +101,7 @@ export class NodeTable {
 
   #evaluate(texts: readonly string[]): Uint8Array {
     const mask = new Uint8Array(this.nodes.length)
-    // From the last to the first, so that the first one that is not met stays. Beyond 255 constraints the names blur, not the verdict.
+    // Iterate backwards, so that the first unmet constraint wins. Beyond 255 constraints only the reported index is wrong.
     for (const [index, constraint] of [...readConstraints(texts).entries()].reverse()) {
       for (const [row, node] of this.nodes.entries()) {
         if (typeof constraint === 'string' || !meets(node, constraint)) mask[row] = Math.min(index + 1, 255)
@@ -131,7 +131,7 @@ export class NodeTable {
     return mask
   }
 
-  /** Per node the rank of its value of an attribute among all values, in their order. Remembered for the pass. */
+  /** Per node, the index of its attribute value among all distinct values, sorted. Cached for the pass. */
   valueColumn(attribute: Attribute): Int32Array {
     const key = attribute.name === 'label' ? `label ${attribute.label}` : attribute.name
     let column = this.#values.get(key)

@@ -1,21 +1,22 @@
 /**
- * Order of candidates: nodes that rejected this version, or on which it soon failed, come last; then fewest tasks of the service, then fewest
- * tasks in all, then lowest row, that is node id. Only filters look at resources, as in Swarm.
+ * Ranks candidate nodes. Nodes that rejected this spec version, or on which it failed early, come last. Ties go to the fewest
+ * tasks of the service, then the fewest tasks overall, then the lowest node id. As in Swarm, resources only filter and do not
+ * rank.
  */
 import { endedWithNode, ranAtMostMs, settledMs, type Task } from '../model/task.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
 import { rejectedByNode } from './suitable.js'
 
-/** So many failures put a node behind those with fewer. Source: SwarmKit's scheduler. */
+/** From this number of failures on, each further failure lowers a node's rank. Source: SwarmKit's scheduler. */
 export const failuresMany = 5
 /**
- * A row of failures is forgotten so long after its last, and none is longer apart: a node that failed once is like any other later, while a
- * crash loop that goes from node to node remembers them all. Source: SwarmKit's scheduler, for the time.
+ * Failures are forgotten after this long without another failure. A single failure therefore expires, while a crash loop that
+ * moves between nodes keeps its whole history. Source of the value: SwarmKit's scheduler.
  */
 export const failuresWithinMs = 5 * 60_000
 
-/** Penalties of a node with a few failures, in the order in which nodes are tried again. */
+/** Penalties for nodes with fewer than `failuresMany` failures. Nodes with a lower penalty are tried first. */
 const penaltyOf = { failure: 1, rejection: 2 } as const
 
 /** Fills `table.penalty` for a group from its service's tasks: 0 for a node that has not failed. */
@@ -37,7 +38,7 @@ export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iter
   }
 }
 
-/** Failures of this version that speak against a node, newest first, back to the first long pause between two. */
+/** The failures of this spec version that penalise a node, newest first, back to the first long gap between failures. */
 function latestFailures({ specVersion, spec }: Group, tasksOfService: Iterable<Task>, nowMs: number): readonly Task[] {
   const failures: Task[] = []
   for (const task of tasksOfService) if (task.specVersion === specVersion && speaksAgainstNode(task)) failures.push(task)
@@ -52,22 +53,24 @@ function latestFailures({ specVersion, spec }: Group, tasksOfService: Iterable<T
   return end === -1 ? failures : failures.slice(0, end)
 }
 
-/** True when the node refused the task, or it failed there soon after its start. After a power cut all tasks of a node failed, through no fault of theirs. */
+/**
+ * True if the node rejected the task, or the task failed there soon after starting. Tasks that died with the peer do not count.
+ */
 export function speaksAgainstNode(task: Task): boolean {
   if (task.observed === 'failed') return !endedWithNode(task) && ranAtMostMs(task) < settledMs
   return rejectedByNode(task)
 }
 
-/** Places sharing what is handed out: where they stand, how much each can still take, and who goes first among equals. */
+/** The nodes, or groups of nodes, among which tasks are distributed. Each array has one entry per candidate. */
 export interface Candidates {
-  /** Tasks of the service already there. */
+  /** The number of the service's tasks that the candidate already has. */
   readonly level: Int32Array
   readonly room: Int32Array
-  /** Lower goes first among equal levels, before the position. */
+  /** Breaks ties between equal levels: the lower value wins, then the lower position. */
   readonly tie: Int32Array
 }
 
-/** Of the positions that stand at the water line, the `count` that go first by (tie + given, position). */
+/** Picks the first `count` positions at the water line, ordered by (tie + given, position). */
 export function firstInLine(line: readonly number[], { tie }: Candidates, given: Int32Array, count: number): number[] {
   const keys = new Int32Array(line.length)
   for (let index = 0; index < line.length; index++) keys[index] = tie[line[index]!]! + given[line[index]!]!
@@ -81,7 +84,7 @@ export function firstInLine(line: readonly number[], { tie }: Candidates, given:
   return [...first, ...atBound.slice(0, count - first.length)]
 }
 
-/** The count-th smallest key, by halving the range of keys: no sorting of what is mostly equal. */
+/** Finds the count-th smallest key by bisecting the value range. Most keys are equal, so this is cheaper than sorting. */
 function keyOf(keys: Int32Array, count: number): number {
   let low = Number.POSITIVE_INFINITY
   let high = 0

@@ -1,6 +1,6 @@
 /**
- * Gives pending tasks nodes, group by group, and explains what it could not place. Pure: whole view in, assignments out;
- * the store checks each assignment again when it applies it.
+ * Assigns pending tasks to nodes, group by group, and explains what could not be placed. Pure.
+ * The store checks each assignment again during apply.
  */
 import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
@@ -15,19 +15,19 @@ import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
 
 export interface PlacementOptions {
-  /** Asked between groups; true ends the plan with `more`. Default: never. */
+  /** Called between steps. Returning true ends the plan early and sets `more`. */
   readonly shouldYield?: () => boolean
 }
 
 export interface PlacementPlan {
   readonly ops: readonly Op[]
-  /** By group key (`groupKeyOf(task)`): only groups of which something stays without a node. */
+  /** Reports for the groups that have unplaced tasks, keyed by `groupKeyOf(task)`. */
   readonly explanations: ReadonlyMap<string, PlacementReport>
-  /** True when it stopped early: apply `ops` and plan again. */
+  /** True if planning stopped early. Apply `ops` and plan again. */
   readonly more: boolean
 }
 
-/** A bit of a placement: between two of them the caller may let others run. */
+/** One step of a placement. The caller may yield to the event loop between steps. */
 export interface PlacementStep {
   readonly ops: readonly Op[]
   readonly report: PlacementReport | undefined
@@ -50,8 +50,8 @@ const rowsPerStep = 2_000
 const nothing: PlacementStep = { ops: [], report: undefined }
 
 /**
- * The plan in steps: some that only read, then one per group. Nodes and free resources are as of the first step, kept up with
- * what the steps themselves gave away; what changes meanwhile the store notices (a node gone) or the next plan (room freed).
+ * Yields some read-only steps, then one step per group. Nodes and free resources are read once and then updated only with this
+ * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds room that was freed.
  */
 export function* placementSteps(view: View, nowMs: number): Generator<PlacementStep, void> {
   const waiting = new GroupCollector(view)
@@ -69,7 +69,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   const table = new NodeTable(view)
   const specOf = specReader(view)
   for (const { id } of table.nodes) {
-    // A node is counted in one go: what it has left must be right, whatever happens between two steps.
+    // Count a node's tasks within one step, so that its free resources are consistent.
     for (const task of view.tasksOfNode(id)) {
       table.count(task, specOf(task))
       rows++
@@ -90,10 +90,10 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       }
     }
   }
-  // First whose slot has a place: what an update or a crash frees for a moment on a full cluster is not given to another service.
+  // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
   const first = partOf(groups, (handle) => !homeless.has(handle))
   const then = partOf(groups, (handle) => homeless.has(handle))
-  /** Where a service has its tasks once its first turn is over: the view need not show yet what that gave it. */
+  /** Each service's tasks per node after the first round. The view may not show that round's assignments yet. */
   const counts = new Map<string, Int32Array>()
   let service: string | undefined
   for (const [index, group] of [...first, ...then].entries()) {
@@ -108,7 +108,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   }
 }
 
-/** Why no node takes one more task of the service as it is now; undefined: one does. */
+/** Explains why no node can take another task of the service's current spec. Undefined if some node can. */
 export function obstacleFor(view: View, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
   const spec = view.spec(id, specVersion)
   if (spec === undefined) return undefined
@@ -149,7 +149,9 @@ function place(table: NodeTable, group: Group, view: View, nowMs: number): Place
   }
 }
 
-/** Books `table.given` and answers the node of each task in turn: neighbouring slots go to different nodes. */
+/**
+ * Commits `table.given` to the table and returns a node for each task, round-robin so that adjacent slots get different nodes.
+ */
 function handOut(table: NodeTable, group: Group): string[] {
   const ids: string[] = []
   let open: { readonly row: number; left: number }[] = []

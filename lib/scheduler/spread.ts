@@ -1,6 +1,6 @@
 /**
- * Spreads a group: water-filling that gives every node exactly what picking the best node one task at a time would,
- * in O(nodes · log(tasks)) instead of O(nodes · tasks). Preferences make a tree of label values that is filled alike, level by level.
+ * Spreads a group by water-filling. The result equals picking the best node for one task at a time, but costs O(nodes ·
+ * log(tasks)) instead of O(nodes · tasks). Spread preferences form a tree of label values, and each level is filled the same way.
  */
 import type { NodeTable } from './node-table.js'
 import { type Candidates, firstInLine } from './rank.js'
@@ -19,7 +19,7 @@ export function waterFill(candidates: Candidates, count: number): Int32Array {
     left -= given[position]!
   }
   if (left === 0) return given
-  // What does not raise everyone at the line by one goes to the first of them.
+  // The remainder is too small to raise every candidate at the line, so the best-ranked candidates get it.
   const atLine: number[] = []
   for (let position = 0; position < given.length; position++) {
     if (level[position]! + given[position]! === line && given[position]! < room[position]!) atLine.push(position)
@@ -28,7 +28,7 @@ export function waterFill(candidates: Candidates, count: number): Int32Array {
   return given
 }
 
-/** The highest level to which all can be raised, each within its room, with no more than `count`. */
+/** The highest level to which `count` tasks can raise all candidates, each within its room. */
 function waterLine({ level, room }: Candidates, count: number): number {
   let low = Number.POSITIVE_INFINITY
   let high = 0
@@ -54,8 +54,9 @@ function needed({ level, room }: Pick<Candidates, 'level' | 'room'>, line: numbe
 }
 
 /**
- * Fills `table.given` for `count` tasks, from `table.room`, `ofService`, `total` and `penalty`. Nodes where the group failed get tasks only when
- * the others are full, whatever the preferences say: a rack with one node that rejects the task would be chosen again and again.
+ * Fills `table.given` for `count` tasks, from `table.room`, `ofService`, `total` and `penalty`. Penalised nodes get tasks only
+ * when the others are full, regardless of preferences. Otherwise a rack whose only node rejects the task would be chosen every
+ * time.
  * @param preferences Per spread preference the column of value ranks, outermost first.
  */
 export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number): void {
@@ -76,7 +77,7 @@ export function spread(table: NodeTable, preferences: readonly Int32Array[], cou
   table.room.set(room)
 }
 
-/** Different penalties among nodes with room, least first; nearly always one. */
+/** The distinct penalties of nodes with room, ascending. There is usually only one. */
 function penaltiesWithRoom({ room, penalty }: NodeTable): readonly number[] {
   const found = new Set<number>()
   for (let row = 0; row < room.length; row++) if (room[row]! > 0) found.add(penalty[row]!)
@@ -89,18 +90,18 @@ function fillBranch(table: NodeTable, rows: Int32Array, [values, ...deeper]: rea
     return
   }
   const branches = branchesOf(rows, values)
-  // Rows without room count too: what already runs in a branch runs there, eligible or not (as Swarm counts).
-  // So do tasks that nodes with a lower penalty were just given.
+  // As in Swarm, a branch's level includes tasks on nodes that are full or ineligible.
+  // It also includes the tasks just given to nodes with a lower penalty.
   const level = Int32Array.from(branches, (branch) => sumOver(branch, table.ofService) + sumOver(branch, table.given))
   const room = Int32Array.from(branches, (branch) => Math.min(count, sumOver(branch, table.room)))
-  // Among branches at the water line the first value goes first: with the level as tie they are all equal there.
+  // Using the level as tie-breaker makes all branches at the water line equal, so the first label value wins.
   const given = waterFill({ level, room, tie: level }, count)
   for (const [index, branch] of branches.entries()) {
     if (given[index]! > 0) fillBranch(table, branch, deeper, given[index]!)
   }
 }
 
-/** Rows by value, values in their order. */
+/** Groups rows by attribute value, in ascending order of value. */
 function branchesOf(rows: Int32Array, values: Int32Array): Int32Array[] {
   const branches = new Map<number, number[]>()
   for (const row of rows) {

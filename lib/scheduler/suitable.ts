@@ -1,4 +1,4 @@
-/** Whether a node could run a service's tasks at all, whatever runs there now. Pure. */
+/** Checks whether nodes can run a service's tasks, without planning a placement. Pure. */
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import { addResources, fits, noResources } from '../model/resources.js'
@@ -14,15 +14,15 @@ export function couldRun(node: Node, { task, placement }: ResolvedServiceSpec): 
   return meetsConstraints(node, placement.constraints)
 }
 
-/** True when the node itself refused the task: it lacks the program or function, say. */
+/** True if the node itself rejected the task, for example because it lacks the program or function. */
 export function rejectedByNode(task: Task): boolean {
   return task.observed === 'rejected' && !wasDisplaced(task)
 }
 
-/** Tells the tasks of a service that will stay where they are from those that make room: only the former count against `maxPerNode`. */
+/** Returns true for a task that will not be replaced or removed. Only such tasks count against `maxPerNode`. */
 export type Stays = (task: Task) => boolean
 
-/** True when some node has room for one more task of the service as it is. */
+/** True if some node has room for one more task of this spec. */
 export function hasRoomFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
   for (const node of view.nodes()) if (hasRoom(view, node, service, spec, stays)) return true
   return false

@@ -1,6 +1,7 @@
 /**
- * How far a manager has applied its log, on disk beside it. The tables themselves are not kept: each start builds them from snapshot and log.
- * Not synced and some milliseconds behind, so the note may be older than the log, never newer: a log that ends before it has lost entries.
+ * Records on disk how far a manager has applied its log. The tables themselves are rebuilt from snapshot and log at each start.
+ * The note is written late and not synced, so it is never ahead of the log. A log that ends before the noted index has lost
+ * entries.
  */
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
@@ -11,7 +12,7 @@ import { array, natural, read } from '../wire/decode.js'
 import { forgetTables, tablesRoot } from './forget-tables.js'
 
 const key = makeKey(tablesRoot, 'noted')
-/** Changes wait this long for more of their kind. */
+/** Updates within this time share one write. */
 const writeDelayMs = 50
 const noteBytesMax = 64
 
@@ -19,7 +20,7 @@ export class AppliedNote {
   readonly #storage: Storage
   readonly #clock: Clock
   readonly #ended = deferred<unknown>()
-  /** What an earlier life of this manager noted; 0 when there is nothing to read. */
+  /** The index noted before this process started, or 0 if there is no readable note. */
   readonly foundIndex: number
   #index: number
   #writtenIndex: number
@@ -35,14 +36,14 @@ export class AppliedNote {
     this.#writtenIndex = foundIndex
   }
 
-  /** Also clears away the rows of tables that earlier versions kept here. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
+  /** Also deletes the table rows that earlier releases stored here. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
   static async open(storage: Storage, clock: Clock): Promise<AppliedNote> {
     const stored = await storage.get(key)
     await forgetTables(storage, key)
     return new AppliedNote(storage, clock, stored === undefined ? 0 : indexIn(stored))
   }
 
-  /** Never rejects: undefined after `close`, the error if a write failed; then nothing more is written. */
+  /** Resolves to undefined after `close`, or to the error of a failed write, which stops all writing. Never rejects. */
   get ended(): Promise<unknown> {
     return this.#ended.promise
   }
@@ -53,7 +54,7 @@ export class AppliedNote {
     this.#cancelTimer ??= this.#clock.after(writeDelayMs, () => this.#write())
   }
 
-  /** Writes what is left. Any number of times; the storage stays open, it is its owner's. */
+  /** Writes the pending index. Idempotent. The caller owns the storage and closes it. */
   async close(): Promise<void> {
     this.#cancelTimer?.()
     this.#write()
@@ -69,7 +70,7 @@ export class AppliedNote {
       if (this.#isOver || index === this.#writtenIndex) return
       this.#writtenIndex = index
       try {
-        // Twice: a damaged page must not pass for a higher index, which would condemn a log that is whole.
+        // Store the index twice to detect damage. A corrupted, higher index would make an intact log look truncated.
         await this.#storage.batch([{ type: 'put', key, value: encode([index, index]) }], { sync: false })
       } catch (error) {
         this.#isOver = true

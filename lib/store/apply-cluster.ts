@@ -1,4 +1,4 @@
-/** What operations on the cluster record and on keys do. Pure. */
+/** Applies operations on the cluster record. Pure. */
 import { SkeinError } from '../base/errors.js'
 import { checkClusterSettings } from '../model/cluster.js'
 import type { Op } from '../model/command.js'
@@ -9,7 +9,7 @@ import type { Draft } from './draft.js'
 export const keyBytesMax = 512
 /** Largest value of a key. */
 export const valueBytesMax = 1024 * 1024
-/** Of all keys together: every manager holds them in memory. */
+/** The limit on all keys and values together. Every manager holds them in memory. */
 export const allKeysBytesMax = 512 * 1024 * 1024
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
@@ -46,7 +46,7 @@ export function setClusterSettings(draft: Draft, { settings }: OpOf<'cluster.set
   })
 }
 
-/** Not a new version of the record: nobody's change clashes with it. */
+/** Keeps the record's version, so that raising the level never causes a version conflict. */
 export function raiseLevel(draft: Draft, { level }: OpOf<'cluster.level'>): void {
   const { cluster } = draft.tables
   if (cluster === undefined || level <= levelOf(cluster)) return
@@ -86,7 +86,7 @@ export function putKey(draft: Draft, { key, value, ifVersion }: OpOf<'kv.put'>):
   draft.write({ kind: 'kv', key, record: { key, value, version: draft.version } })
 }
 
-/** A key that is not there is deleted already. */
+/** Deleting a missing key succeeds. */
 export function deleteKey(draft: Draft, { key }: OpOf<'kv.delete'>): void {
   if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
 }

@@ -1,4 +1,4 @@
-/** What operations on networks do. Pure. */
+/** Applies operations on networks. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import { checkNetworkName, defaultNetwork, type Network, networksOfClusterMax } from '../model/network.js'

@@ -1,4 +1,4 @@
-/** What operations on nodes do. Pure. */
+/** Applies operations on nodes. Pure. */
 import { SkeinError } from '../base/errors.js'
 import { checkNodeName } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
@@ -54,7 +54,7 @@ export function createNode(draft: Draft, op: OpOf<'node.create'>): void {
   writeWithinBound(draft, record)
 }
 
-/** Workers that kept nothing are shown for a day after they went down; where it gets close those that are down longest go at once. */
+/** Ephemeral workers normally stay listed for a day after going down. Near the limits, those down longest are deleted early. */
 function makeRoom(draft: Draft): void {
   const { tables } = draft
   const hasRoom = (): boolean => tables.nodeCount() < nodesMax && tables.nodesBytes < nodesBytesMax - roomBytes
@@ -74,7 +74,7 @@ function isGone(node: Node): boolean {
   return node.state === 'down' && isEphemeralWorker(node)
 }
 
-/** More than one that joins brings. */
+/** More than the record of a joining node can need. */
 const roomBytes = 16 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE; the draft is then undone, as after any refusal */
@@ -88,12 +88,15 @@ function writeWithinBound(draft: Draft, record: Node): void {
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'all nodes together', size, limit: nodesBytesMax })
 }
 
-/** They may always shrink. */
+/** A change that does not grow the node records is allowed even above the limit. */
 function isOvergrown({ nodesBytes }: Tables, wasBytes: number): boolean {
   return nodesBytes > nodesBytesMax && nodesBytes > wasBytes
 }
 
-/** Operators name nodes by name, id or its beginning: nobody may come in whose id begins with another one's name, or whose name is another's id. */
+/**
+ * Operators refer to nodes by name, id or id prefix. Refuse a node whose id starts with another node's name, or whose name is
+ * another node's id.
+ */
 function refuseAmbiguous(draft: Draft, id: string, name: string): void {
   const beginnings = Array.from({ length: id.length - idBeginningMin + 1 }, (_, i) => id.slice(0, idBeginningMin + i))
   const other =
@@ -104,7 +107,7 @@ function refuseAmbiguous(draft: Draft, id: string, name: string): void {
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
 }
 
-/** A worker that kept nothing is followed by the next of its name, once it is known to be gone. */
+/** A new node may take the name of an ephemeral worker that is down. The old record is then deleted. */
 function inheritName(draft: Draft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined || !isEphemeralWorker(node)) return freeName(draft, name)
@@ -119,7 +122,7 @@ function inheritName(draft: Draft, name: string): string {
   return name
 }
 
-/** People name nodes by these, so no two may share one; not even with one that is down: it may come back. */
+/** Names must be unique. A node that is down keeps its name, because it may return. */
 function freeName(draft: Draft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined) return name
@@ -142,17 +145,17 @@ export function updateNode(draft: Draft, op: OpOf<'node.update'>): void {
     ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
     labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
   }
-  // As with services: only what an operator wishes counts as a new version, so that a moved address is nobody's conflict.
+  // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
   const version = op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
   const record: Node = { ...was, ...wished, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
   writeWithinBound(draft, record)
 }
 
-/** Each takes more from a node than the one before. */
+/** Ordered from least to most restrictive. */
 const availabilities: readonly Availability[] = ['active', 'pause', 'drain']
 
 /**
- * A worker's key may be stolen: it may take tasks from its node, and give back only what its own word took.
+ * A worker's key may be stolen. A worker may therefore pause or drain itself, but may not undo an operator's pause or drain.
  * @throws {SkeinError} ERR_SKEIN_FORBIDDEN
  */
 function availabilityBy(by: string, was: Node, availability: Availability): Pick<Node, 'availability' | 'isOwnAvailability'> {
@@ -165,7 +168,7 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
-/** As with reports, nobody's version: an operator's change does not clash with a renewal. */
+/** Keeps the node's version, so that a renewal never conflicts with an operator's update. */
 export function certifyNode(draft: Draft, { id, key, root, notAfterMs, before }: OpOf<'node.certify'>): void {
   const was = nodeOf(draft, id)
   draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
@@ -173,11 +176,11 @@ export function certifyNode(draft: Draft, { id, key, root, notAfterMs, before }:
 
 export function settleKey(draft: Draft, { id, key }: OpOf<'node.seen'>): void {
   const was = draft.tables.node(id)
-  if (was?.certificate?.key !== key) return // it has renewed meanwhile, or is gone
+  if (was?.certificate?.key !== key) return // the node has renewed again or was removed
   draft.write({ kind: 'node', key: id, record: { ...was, certificate: { ...was.certificate, before: undefined } } })
 }
 
-/** A node removed meanwhile is skipped: the report was true when it was made. */
+/** Skips a node that was removed after the report was made. */
 export function observeNode(draft: Draft, { id, state, message, description, address }: OpOf<'node.status'>): void {
   const was = draft.tables.node(id)
   if (was === undefined) return
@@ -185,7 +188,7 @@ export function observeNode(draft: Draft, { id, state, message, description, add
   const wasBytes = draft.tables.nodesBytes
   const about = { address: address ?? was.address, description: description ?? was.description }
   draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
-  // A worker's key may say anything of its node; its state is true all the same, and so are the reports of others in the same command.
+  // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
   if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
     draft.write({ kind: 'node', key: id, record: { ...record, message: noRoom } })
 }
@@ -217,20 +220,23 @@ export function forgetNodes(draft: Draft, { nodes }: OpOf<'nodes.forget'>): void
 
 const formerNodesMax = 50_000
 
-/** Nobody is let in under their ids while their keys would still count: they may have been stolen, or cut off and alive. All at once: the list is long. */
+/**
+ * Refuses the nodes' ids until their certificates expire, because a key may be stolen or its node only partitioned. Takes all
+ * nodes at once, because the list is expensive to copy.
+ */
 function keepOut(draft: Draft, gone: readonly Node[]): void {
   const { cluster } = draft.tables
   const former = gone.flatMap(({ id, certificate }) =>
     certificate === undefined ? [] : [{ id, untilMs: certificate.notAfterMs }],
   )
   if (cluster === undefined || former.length === 0) return
-  // The oldest give way: who makes that many on purpose has a join token, and needs no old key.
+  // Drop the oldest entries at the limit. An attacker who can create that many nodes has a join token and needs no old key.
   const formerNodes = [...cluster.formerNodes.filter((each) => each.untilMs >= draft.atMs), ...former].slice(-formerNodesMax)
-  // Nobody's version: it happens with every start of such a worker, and members need not hear of each at once.
+  // Keep the version. This happens at every restart of an ephemeral worker, and members need no immediate update.
   draft.write({ kind: 'cluster', key: '', record: { ...cluster, formerNodes } })
 }
 
-/** Its record goes, and what it had to run is nobody's. */
+/** Deletes the node's record and marks its unfinished tasks as orphaned. */
 function dropNode(draft: Draft, { id }: Node, message: string): void {
   for (const task of [...draft.tables.tasksOfNode(id)]) {
     if (isTerminal(task.observed)) continue
@@ -240,14 +246,14 @@ function dropNode(draft: Draft, { id }: Node, message: string): void {
   draft.write({ kind: 'node', key: id, record: undefined })
 }
 
-/** The managers that were lost would else be taken back into raft, one by one. */
+/** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
 export function keepOneManager(draft: Draft, { keep }: OpOf<'cluster.recover'>): void {
   const kept = nodeOf(draft, keep)
   if (kept.role !== 'manager')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, { what: 'recover' })
   for (const { id, role } of [...draft.tables.nodes()])
     if (role === 'manager' && id !== keep) removeNode(draft, { op: 'node.remove', id })
-  // It was to be demoted: now it is the last one.
+  // Cancel a pending demotion, because this node is now the only manager.
   if (kept.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...kept, becoming: undefined } })
 }
 

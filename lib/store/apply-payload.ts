@@ -1,4 +1,4 @@
-/** What operations on secrets and configs do. Pure; the values of secrets pass through sealed. */
+/** Applies operations on secrets and configs. Secret values stay sealed. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../model/payload.js'

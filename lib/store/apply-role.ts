@@ -1,4 +1,4 @@
-/** What operations on nodes' roles do. Pure. The cluster's record takes part in each: members follow it, and so hear of them at once. */
+/** Applies role changes. Each change also updates the cluster record, which members watch, so they learn of it at once. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Op } from '../model/command.js'
@@ -8,7 +8,7 @@ import type { Draft } from './draft.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION: the last manager stays one */
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION when demoting the last manager */
 export function desireRole(draft: Draft, { id, role }: OpOf<'node.desire'>): void {
   const was = nodeOf(draft, id)
   const becoming = role === was.role ? undefined : role
@@ -21,7 +21,7 @@ export function desireRole(draft: Draft, { id, role }: OpOf<'node.desire'>): voi
   changeCluster(draft, {})
 }
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION: nobody wishes that any more, or it was done already */
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION if the change was withdrawn or is already complete */
 export function becomeRole(draft: Draft, { id, role, raftId }: OpOf<'node.become'>): void {
   const was = nodeOf(draft, id)
   const { removedRaftIds, demotedNodes } = clusterOf(draft)

@@ -1,4 +1,4 @@
-/** What operations on services do. Pure. */
+/** Applies operations on services. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
@@ -41,7 +41,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
 }
 
-/** As the leader decided it (`decide`): here only what depends on the tables is checked. */
+/** The leader has validated the spec (see `decide`). This function checks only what depends on the tables. */
 export function writeService(draft: Draft, { id, spec, resolved: packed, was: version, isNewSpec }: OpOf<'service.write'>): void {
   const resolved = unpackSpec(packed, spec)
   refuseMissing(draft, resolved)
@@ -54,7 +54,7 @@ export function writeService(draft: Draft, { id, spec, resolved: packed, was: ve
   replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion)
 }
 
-/** What a spec refers to may have been removed since the leader looked. */
+/** A secret, config or network may have been removed since the leader resolved the spec. */
 function refuseMissing({ tables }: Draft, { task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
   const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
     new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none any more; create it before the service that uses it`, {
@@ -109,7 +109,7 @@ export function removeService(draft: Draft, { id }: OpOf<'service.remove'>): voi
   forgetSlotsIfUnused(draft, id)
 }
 
-/** A spec is kept while it is the service's own or a task was made from it. */
+/** A spec version is kept while it is the service's current version or a task refers to it. */
 export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: number): void {
   const { tables } = draft
   if (tables.service(service)?.specVersion === specVersion || tables.taskCountOfSpec(service, specVersion) > 0) return
@@ -133,7 +133,7 @@ function serviceOf(draft: Draft, id: string): Service {
   })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND for what a spec names and is not there */
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND if a spec names a missing secret, config or network */
 export function idsIn(tables: Pick<View, 'networkByName' | 'secretByName' | 'configByName'>): IdFinder {
   const finders = {
     network: (name: string) => tables.networkByName(name),

@@ -1,4 +1,4 @@
-/** What operations on tasks do. Tasks that are gone meanwhile are skipped: plans are made a moment before they commit. Pure. */
+/** Applies operations on tasks. Missing tasks are skipped, because a task may be deleted between planning and commit. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Op, TaskObservation } from '../model/command.js'
 import { replicasMax } from '../model/resolve-service.js'
@@ -51,7 +51,7 @@ export function createTasks(draft: Draft, op: OpOf<'tasks.create'>): void {
   draft.write({ kind: 'counters', key: '', record: { ...draft.tables.counters, nextHandle } })
 }
 
-/** The node is looked at again here: it may have gone or been drained since the plan. */
+/** Checks each node again, because it may have been removed or drained since the plan was made. */
 export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>): void {
   if (tasks.length !== nodes.length) {
     throw badOption('nodes', `assign: expected one node for each of ${tasks.length} tasks, got ${nodes.length}`, nodes.length)
@@ -78,7 +78,7 @@ export function observeTasks(draft: Draft, { updates }: OpOf<'tasks.observe'>): 
     if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
     const task = draft.tables.task(update.task)
     if (task === undefined || !canAdvance(task.observed, update.state)) continue
-    // What was never placed cannot run anywhere; it can only end.
+    // A task without a node can only move to a terminal state.
     if (task.node === undefined && !isTerminal(update.state)) continue
     observed(draft, task, update)
   }

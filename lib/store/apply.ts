@@ -64,13 +64,13 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
 
 export interface Applied {
   readonly outcome: Outcome
-  /** For watchers: one per public object. Empty when the command was refused or had been answered before. */
+  /** One change per public object, for watchers. Empty if the command was refused or is a duplicate. */
   readonly changes: readonly Change[]
 }
 
 /**
- * Applies one committed command at raft index `index`: all its operations, or none and an outcome that says why.
- * A `requestId` among the last `requestsKept` answers with its first outcome and changes nothing.
+ * Applies one committed command atomically at raft index `index`. If an operation is refused, the outcome gives the reason.
+ * A `requestId` among the last `requestsKept` returns its first outcome and changes nothing.
  * @throws {SkeinBug} only when our own invariants are broken
  */
 export function applyCommand(tables: Tables, command: StoreCommand, index: number): Applied {
@@ -109,7 +109,7 @@ function unknownOp(op: Op): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
 
 function remember(draft: Draft, id: string, outcome: Outcome): void {
   const { counters, cluster } = draft.tables
-  // Words are no state: another release may say the same in others.
+  // Do not store the message. Releases may word it differently, and their tables would diverge.
   const kept = outcome.ok || levelOf(cluster) < 2 ? outcome : { ...outcome, message: '' }
   draft.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept } })
   draft.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })

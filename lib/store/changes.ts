@@ -1,4 +1,4 @@
-/** What a command did to the public tables, one change per object, and how it is told to watchers. */
+/** The events that watchers receive. A command produces one change for each public object that it modified. */
 import type { Cluster } from '../model/cluster.js'
 import type { Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
@@ -10,7 +10,7 @@ type ChangeOf<Kind extends string, Item> = (
   | { readonly type: 'set'; readonly kind: Kind; readonly version: number; readonly object: Item; readonly was: Item | undefined }
   | { readonly type: 'removed'; readonly kind: Kind; readonly version: number; readonly was: Item }
 ) & {
-  /** Wall clock of the leader that proposed the command: the only date of a key, whose record has none. */
+  /** The time of the command. Key-value records have no timestamp, so this is their only date. */
   readonly atMs?: number
 }
 
@@ -26,9 +26,9 @@ export type Change =
 export type ChangeKind = Change['kind']
 
 export type StoreChange =
-  /** With a `version` of its own, which says how far a reader has come: see `watch.ts`. */
+  /** Each change has a distinct `version` from which a reader can resume. See `watch.ts`. */
   | Change
-  /** Nothing new up to `version`, still connected. */
+  /** A keep-alive: there are no further changes up to `version`. */
   | { readonly type: 'mark'; readonly version: number }
-  /** Changes were lost to you: list again, then go on. */
+  /** The reader has missed changes and must list the objects again. */
   | { readonly type: 'resync'; readonly version: number }

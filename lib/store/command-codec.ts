@@ -1,4 +1,4 @@
-/** Commands ↔ the bytes of a log entry. Read back with suspicion: replicas must agree even on what they refuse. */
+/** Encodes and decodes log entries. Decoding is strict, because all replicas must refuse the same entries. */
 import { SkeinError } from '../base/errors.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import type { Op, StoreCommand } from '../model/command.js'
@@ -27,7 +27,7 @@ import {
   tagged,
 } from '../wire/decode.js'
 
-/** Largest command, encoded: one value of the largest size and some room, as in Swarm's store. */
+/** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
@@ -47,10 +47,10 @@ const availability = oneOf('active', 'pause', 'drain')
 const desired = oneOf('ready', 'running', 'shutdown', 'remove')
 const handles = array(natural)
 const description = refine(anything, checkNodeDescription)
-// Apply resolves it, and says more about it than a reader could.
+// Apply validates the spec, with better error messages than the decoder could give.
 const spec = anything as Reader<ServiceSpec>
 
-/** Of a spec that the leader has judged nothing is checked again, but that it has the parts that are read. */
+/** The leader has validated this spec. Check only that the fields which apply reads are present. */
 const decidedSpec: Reader<ServiceSpec> = (value, path) => {
   const { name, task } = record(anything)(value, path)
   string(name, `${path}.name`)
@@ -61,13 +61,13 @@ const decidedSpec: Reader<ServiceSpec> = (value, path) => {
 const labelChange: Reader<string | null> = (value, path) => (value === null ? null : string(value, path))
 const absentOrVersion: Reader<number | 'absent'> = (value, path) => (value === 'absent' ? value : natural(value, path))
 
-/** A key that may be missing and whose absence is the value undefined. */
+/** A missing property is decoded as an explicit `undefined`. */
 const raftId: Reader<number | undefined> = (value, path) =>
   value === undefined || value === null ? undefined : natural(value, path)
 
 const settings = object({ heartbeatMs: number, graceFactor: number, pauseToleranceMs: number, taskHistory: number })
 
-/** Absent as undefined: the record it becomes has every key. */
+/** A missing property is decoded as an explicit `undefined`, so that the stored record has every property. */
 const maybeBytes: Reader<Uint8Array | undefined> = (value, path) =>
   value === undefined || value === null ? undefined : bytes(value, path)
 
@@ -155,7 +155,7 @@ const opReader = tagged('op', {
   'kv.delete': object({ key: string }),
 })
 
-/** A caller's own is at most 128 long; a transaction that is tried again adds the number of the try. */
+/** A caller's request id has at most 128 characters. A retried transaction appends the attempt number. */
 const requestIdMax = 140
 
 const requestId = refine(string, (id, path) => {

@@ -1,4 +1,4 @@
-/** Operations as the leader writes them to the log, at levels at which it decides what applying them used to. Pure. */
+/** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
@@ -11,7 +11,7 @@ import type { View } from './view.js'
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
 /**
- * Managers of other releases may judge a spec differently, or fill in other defaults: so the judgement is made once, and applied everywhere.
+ * Releases may validate a spec differently or use different defaults. The leader therefore decides once for all replicas.
  * @throws {SkeinError} why an operation is refused
  */
 export function decide(view: View, ops: readonly Op[]): readonly Op[] {
@@ -30,17 +30,17 @@ function decideCreate(view: View, { id, spec: given }: OpOf<'service.create'>): 
 function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
   const { id, spec: given, ifVersion } = op
   const was = view.service(id)
-  if (was === undefined) return [op] // applying it says so
+  if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
   const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
   if (isDeepStrictEqual(spec, was.spec)) return []
-  // Variables first: they may be very many, and where they differ nothing else has to be looked at.
+  // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
   const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
   return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec }]
 }
 
-/** For a spec with the same variables. */
+/** Ignores the variables, which the caller has already compared. */
 function makesSameTasksToday(view: View, was: Service, resolved: ResolvedServiceSpec): boolean {
   const old = resolvedToday(view, was)
   return old !== undefined && makesSameTasks(withoutEnv(old), withoutEnv(resolved))
@@ -50,11 +50,11 @@ function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
   return { ...resolved, task: { ...resolved.task, env: {} } }
 }
 
-/** The stored spec by this release's rules, but its variables: a default that is another one since is no change of the service. */
+/** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
 function resolvedToday(view: View, { id, spec, specVersion }: Service): ResolvedServiceSpec | undefined {
   try {
     return resolveServiceSpec({ ...spec, task: { ...spec.task, env: {} } }, idsIn(view)).resolved
   } catch {
-    return view.spec(id, specVersion) // it was valid when it was stored, and would not be now
+    return view.spec(id, specVersion) // the spec was valid when stored, but this release refuses it
   }
 }

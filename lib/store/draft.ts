@@ -1,4 +1,4 @@
-/** The writes of one command: remembers what each row was, so that all happen or none, and one change is told per object. Pure. */
+/** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
 import type { StoreCommand } from '../model/command.js'
 import type { Change } from './changes.js'
 import { type Row, slotKey } from './rows.js'
@@ -15,11 +15,11 @@ export class Draft {
   readonly tables: Tables
   /** Raft index of the command. */
   readonly version: number
-  /** Leader's wall clock when it was proposed. */
+  /** See `StoreCommand.atMs`. */
   readonly atMs: number
-  /** Who asked. */
+  /** See `StoreCommand.by`. */
   readonly by: string
-  /** In order of first touch. */
+  /** Previous values of the rows, in the order of their first write. */
   readonly #was: (Row | ForgottenSlots)[] = []
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
 
@@ -35,12 +35,12 @@ export class Draft {
     this.tables.write(row)
   }
 
-  /** The generations of all slots of a service that has no tasks. */
+  /** Deletes the generation counters of a service that has no tasks. */
   forgetSlots(service: string): void {
     this.#was.push({ kind: 'slots', service, slots: this.tables.forgetSlots(service) })
   }
 
-  /** Newest first, so that a name given on passes back the way it came. */
+  /** Rolls back in reverse order, so that a name which moved between records returns to its first owner. */
   undo(): void {
     for (const was of this.#was.reverse()) {
       if (was.kind !== 'slots') this.tables.write(was)
@@ -59,7 +59,7 @@ export class Draft {
     return true
   }
 
-  /** What watchers are told, in order of first touch; a row that ended as it began is no change. */
+  /** The changes for watchers, in the order of first write. A row that ends up unchanged is left out. */
   changes(): readonly Change[] {
     const changes: Change[] = []
     for (const was of this.#was) {
@@ -80,7 +80,7 @@ function changeOf({ kind, record: was }: Row, { record: object }: Row, version: 
     case 'task':
     case 'network':
     case 'kv':
-      // Both records come from the table of this kind; the union cannot say so.
+      // Both records have this kind, but TypeScript cannot infer that from the union.
       if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change
       return { type: 'removed', kind, version, atMs, was } as Change
     default:

@@ -1,12 +1,12 @@
 import { compareBytes } from '../base/bytes.js'
 import { keysUnder, type Storage, type Write } from '../storage/index.js'
 
-/** Everything that a manager keeps of its tables lies under it. */
+/** The prefix of all keys that the store writes to local storage. */
 export const tablesRoot = 'store'
 const keysPerBatch = 500
 
 /**
- * Leaves nothing of the tables, except what lies under the key `kept`: for a peer that is no manager any more. Cut short, it is to be done again.
+ * Deletes the store's local data except the key `kept`, for example after a demotion. Run it again if it was interrupted.
  * @throws {SkeinError} ERR_SKEIN_STORAGE
  */
 export async function forgetTables(storage: Storage, kept?: Uint8Array): Promise<void> {

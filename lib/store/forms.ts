@@ -7,9 +7,9 @@ export interface Form<T> {
 }
 
 /**
- * Fields in the order given, as an array; undefined as nil.
- * @param always So many fields are always written. Of those after them undefined ones at the end are left out, so that records which do not
- * use a newer field have the bytes that earlier versions give them.
+ * Packs fields into an array in the given order, with undefined as nil.
+ * @param always The number of fields that are always written. Trailing undefined fields beyond these are omitted, so a record
+ * that uses no newer field has the same bytes as in earlier releases.
  */
 export function fields<T extends object>(
   shape: { readonly [Key in keyof T]-?: Form<T[Key]> },
@@ -37,8 +37,8 @@ export function fields<T extends object>(
 type RequiredKey<T> = { [Key in keyof T]-?: object extends Pick<T, Key> ? never : Key }[keyof T]
 
 /**
- * As `fields` for the required fields of `T`. The optional ones that a record has follow as one map of plain data, which was checked before
- * it was stored. A record without any has the bytes that earlier releases give it.
+ * Packs the required fields of `T` like `fields`. Any optional fields follow as one map, which was validated before it was
+ * stored. A record without optional fields has the same bytes as in earlier releases.
  */
 export function openFields<T extends object>(shape: { readonly [Key in RequiredKey<T>]: Form<T[Key]> }): Form<T> {
   const fixed = fields(shape as never) as Form<T>
@@ -61,7 +61,7 @@ export function plain<T>(unpack: Reader<T>): Form<T> {
   return { pack: (value) => value, unpack }
 }
 
-/** nil stands for undefined: not for values that may be null themselves. */
+/** Encodes undefined as nil. Do not use this for values that can be null. */
 export function maybe<T>(form: Form<T>): Form<T | undefined> {
   return {
     pack: (value) => (value === undefined ? null : form.pack(value)),

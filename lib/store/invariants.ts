@@ -4,10 +4,10 @@ import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Tables } from './tables.js'
 
 const brokenMax = 10
-/** Tasks looked at between two pauses: some milliseconds of work. */
+/** Tasks checked between two pauses, which takes a few milliseconds. */
 const tasksPerPause = 2_000
 
-/** Sentences about what is broken; empty when all holds. Stops at the first ten. */
+/** Describes the first ten violated invariants. Empty if all invariants hold. */
 export function brokenInvariants(tables: Tables): readonly string[] {
   const broken: string[] = []
   for (const words of findings(tables)) {
@@ -17,7 +17,7 @@ export function brokenInvariants(tables: Tables): readonly string[] {
   return broken
 }
 
-/** As `brokenInvariants`, for tables that nobody changes meanwhile; other work gets its turn in between. */
+/** Like `brokenInvariants`, but yields to the event loop. The tables must not change while it runs. */
 export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly string[]> {
   const broken: string[] = []
   for (const words of findings(tables)) {
@@ -28,7 +28,7 @@ export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly 
   return broken
 }
 
-/** undefined: a good moment for a pause. */
+/** Yields a message for each violation, and undefined where the caller may pause. */
 function* findings(tables: Tables): Generator<string | undefined> {
   let byService = 0
   let placed = 0

@@ -3,12 +3,15 @@ import { checkLabels } from '../model/check-node.js'
 
 type Labels = Readonly<Record<string, string>>
 
-/** Of one object, added up over all changes: a record must stay small enough to be read back. */
+/** The limit on all labels of one object, so that repeated updates cannot make its record too large to decode. */
 export const labelsBytesMax = 64 * 1024
-/** Of those that a node brings when it joins: whoever has a join token lets in many. */
+/** The limit on the labels of a joining node. It is low because one join token can add many nodes. */
 export const broughtLabelsBytesMax = 4 * 1024
 
-/** Labels with these changes; null takes one away. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the label's path, ERR_SKEIN_TOO_LARGE */
+/**
+ * Applies label changes. A null value removes a label.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the label's path, ERR_SKEIN_TOO_LARGE
+ */
 export function mergeLabels(was: Labels, changes: Readonly<Record<string, string | null>>): Labels {
   const merged: Record<string, string | null> = { ...was, ...changes }
   const labels = checkLabels(Object.fromEntries(Object.entries(merged).filter(([, value]) => value !== null)))

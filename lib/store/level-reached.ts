@@ -5,7 +5,7 @@ import { refuseAbove } from '../model/level.js'
 import type { Store, SubmitOptions } from './store.js'
 import type { View } from './view.js'
 
-/** Managers say what they understand when they register, in the first moments of a cluster or of a leader's term. */
+/** How long to wait for managers to report their levels. They do so when they register with a new leader. */
 const registeringMs = 5_000
 
 export function isLevelReached(view: View, ops: readonly Op[]): boolean {
@@ -13,8 +13,8 @@ export function isLevelReached(view: View, ops: readonly Op[]): boolean {
 }
 
 /**
- * Resolves when the cluster's level allows these operations: at once, or when managers that have not said what they understand have done so.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION naming the managers in the way
+ * Resolves when the cluster's level allows the operations. Waits only for managers that have not reported their level yet.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION naming the managers that hold the level back
  */
 export async function levelReached(
   store: Pick<Store, 'view' | 'onChange'>,

@@ -1,6 +1,6 @@
 import { SortedTable } from './sorted-table.js'
 
-/** Records by id, ascending, and by their names, of which each has one of its own. Pure. */
+/** Records sorted by id, with an index on their unique names. Pure. */
 export class NamedTable<T> {
   readonly #items = new SortedTable<T>()
   readonly #idByName = new Map<string, string>()
@@ -42,7 +42,7 @@ export class NamedTable<T> {
     const was = this.#items.get(id)
     if (was === undefined) return
     const name = this.#nameOf(was)
-    // Rows of one command may come in any order: another one may have taken the name before this one let go of it.
+    // A command may write its rows in any order, so another record may already have taken this name.
     if (this.#idByName.get(name) === id) this.#idByName.delete(name)
   }
 }

@@ -1,4 +1,4 @@
-/** What people call things (a name, an id, the beginning of an id) becomes the object meant. Pure. */
+/** Resolves a user's reference (a name, an id or an id prefix) to an object. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Config } from '../model/config.js'
 import type { Network } from '../model/network.js'
@@ -9,10 +9,10 @@ import type { Service } from '../model/service.js'
 import { type Task, taskId } from '../model/task.js'
 import type { View } from './view.js'
 
-/** Characters of an id's beginning that stand for it: enough not to be another's by chance. */
+/** The shortest id prefix accepted. A shorter prefix could match another id by chance. */
 export const idBeginningMin = 6
 const isLikeId = new RegExp(`^[0-9a-z]{${idBeginningMin},12}$`)
-/** Candidates an ambiguous reference names at most. */
+/** The most candidates that the error for an ambiguous reference lists. */
 const candidatesMax = 10
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS with the candidates */
@@ -21,7 +21,7 @@ export function resolveNode(view: View, ref: string): Node {
   if (exact !== undefined) return exact
   const named = view.nodeByName(ref)
   if (named !== undefined && !isLikeId.test(ref)) return named
-  // Whoever joins names itself: one that is called like the beginning of another's id must not get what was meant for that.
+  // Nodes choose their own names. A name that is also a prefix of another node's id must be reported as ambiguous.
   const begun = startingWith(view.nodes(), ref, idOf).filter((node) => node !== named)
   return onlyOne('node', ref, named === undefined ? begun : [named, ...begun], idOf)
 }
@@ -95,7 +95,7 @@ function taskByName(view: View, ref: string): Task | undefined {
 }
 
 function startingWith<T>(items: Iterable<T>, ref: string, idOf: (item: T) => string): readonly T[] {
-  // Less is soon the beginning of an id nobody had in mind: of a service that is gone by name, another would be removed.
+  // Short references never match ids. Otherwise the name of a deleted service could select, and remove, another service.
   return ref.length < idBeginningMin ? [] : [...items].filter((item) => idOf(item).startsWith(ref))
 }
 

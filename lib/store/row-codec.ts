@@ -1,6 +1,6 @@
 /**
- * Rows ↔ plain data, one fixed shape per kind: a record that went through bytes has the same keys in the same order as one
- * that apply made, so a restored replica stays byte-equal with the others. Records are arrays by field: small and canonical.
+ * Converts rows to and from plain data. Each record is an array of its fields, which is compact and canonical. A decoded record
+ * has the same keys in the same order as a record from apply, so a restored replica stays byte-equal with the others.
  */
 import type { Access, NodeCertificate, Root } from '../model/access.js'
 import type { Cluster, FormerNode } from '../model/cluster.js'
@@ -21,7 +21,7 @@ import type { KeyValue } from './view.js'
 
 /** The row as plain data, for the codec of `wire`. */
 export function packRow({ kind, key, record: value }: Row): unknown {
-  // Kind and record belong together in every row; the union of forms cannot say so.
+  // A row's record always matches its kind, but TypeScript cannot infer that from the union.
   const form = forms[kind] as Form<unknown>
   return [rowKinds.indexOf(kind), key, form.pack(value)]
 }
@@ -41,7 +41,7 @@ function unpackRef(code: unknown, key: unknown, path: string): RowRef {
   return { kind, key: kind === 'task' || kind === 'request' ? natural(key, `${path}[1]`) : string(key, `${path}[1]`) }
 }
 
-// Checked before it was stored; its keys, and their order, are the user's.
+// The spec was validated before it was stored. It keeps the user's keys in the user's order.
 const userSpec = plain<ServiceSpec>((value, path) => {
   if (typeof value === 'object' && value !== null && 'name' in value && 'task' in value) return value as ServiceSpec
   throw badMessage(path, 'a service spec', value)
@@ -162,8 +162,8 @@ const specForm = openFields<ResolvedServiceSpec>({
 })
 
 /**
- * A resolved spec as commands carry it beside the spec that it was made from: what a later release adds to it has its default when an older
- * command is applied. Variables, labels and options are those of the spec, so they are left out: twice they would not fit a command.
+ * Packs a resolved spec for a command that also carries the user's spec. Fields that later releases add get their defaults when
+ * an older command is applied. Variables, labels and options are omitted, because two copies might not fit in one command.
  */
 export function packSpec(resolved: ResolvedServiceSpec): unknown {
   return specForm.pack({ ...resolved, labels: {}, task: { ...resolved.task, env: {}, options: undefined } })

@@ -1,4 +1,4 @@
-/** Everything replicated is a row: one kind, one key, one frozen record. Apply, snapshot and disk speak of nothing else. */
+/** All replicated state consists of rows. A row has a kind, a key and a frozen record. Apply and snapshots work on rows. */
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
@@ -9,15 +9,14 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { KeyValue } from './view.js'
 
-/** What the tables count. */
 export interface Counters {
   /** Handle of the next task; never reused. */
   readonly nextHandle: number
-  /** Commands remembered so far; the next goes to place `requests mod requestsKept`. */
+  /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsKept`. */
   readonly requests: number
 }
 
-/** A command applied lately, with its answer. */
+/** A recently applied command and its outcome. */
 export interface AnsweredRequest {
   readonly id: string
   readonly outcome: Outcome
@@ -36,7 +35,7 @@ export type Row =
   /** Key: the task's handle. */
   | { readonly kind: 'task'; readonly key: number; readonly record: Task | undefined }
   | { readonly kind: 'kv'; readonly key: string; readonly record: KeyValue | undefined }
-  /** Key: place in the ring. */
+  /** Key: the position in the ring buffer of recent requests. */
   | { readonly kind: 'request'; readonly key: number; readonly record: AnsweredRequest | undefined }
   | { readonly kind: 'secret'; readonly key: string; readonly record: Secret | undefined }
   | { readonly kind: 'config'; readonly key: string; readonly record: Config | undefined }
@@ -45,7 +44,7 @@ export type Row =
 export type RowKind = Row['kind']
 export type RowRef = { readonly kind: RowKind; readonly key: string | number }
 
-/** In the order of a snapshot; a kind's place is its code on disk, so new ones go to the end. */
+/** The order of kinds in a snapshot. A kind's index is its code on disk, so add new kinds at the end. */
 export const rowKinds: readonly RowKind[] = [
   'counters',
   'cluster',

@@ -1,6 +1,6 @@
 /**
- * Tables ↔ chunks of bytes. A stream of length-prefixed frames (a header, one per row, a footer with the count) cut into
- * chunks of at most `snapshotChunkBytes`; where a chunk ends means nothing.
+ * Encodes and decodes snapshots. A snapshot is a stream of length-prefixed frames: a header, one frame per row, and a footer with
+ * the row count. The stream is cut into chunks of at most `snapshotChunkBytes`, regardless of frame boundaries.
  */
 
 import { concatBytes } from '../base/bytes.js'
@@ -15,11 +15,11 @@ import { Tables } from './tables.js'
 export const snapshotChunkBytes = 256 * 1024
 const format = 'skein store'
 const formatVersion = 1
-/** Above the largest value of a key with room for its frame. */
+/** Large enough for the largest value of a key plus its framing. */
 const frameBytesMax = 4 * 1024 * 1024
 const lengthBytes = 4
 
-/** The tables as they are now; rows are immutable, so they are encoded one chunk at a time, when asked for. */
+/** A snapshot of the tables at the time of the call. Rows are immutable, so chunks can be encoded lazily. */
 export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
   return cut(frames(tables.rows(), tables.version))
 }
@@ -55,8 +55,8 @@ function* cut(frames: Iterable<Uint8Array>): Generator<Uint8Array> {
 }
 
 /**
- * Tables from the chunks of a snapshot, however cut.
- * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE when it is of another format, is incomplete, or does not hold together
+ * Rebuilds the tables from a snapshot. Chunks may have any size.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the snapshot has another format, is incomplete, or violates an invariant
  */
 export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promise<Tables> {
   const reader = new SnapshotReader()
@@ -86,7 +86,7 @@ class FrameSplitter {
       yield bytes.subarray(at + lengthBytes, at + lengthBytes + length)
       at += lengthBytes + length
     }
-    // A copy: the chunk may be the caller's buffer, which it fills again.
+    // Copy the remainder, because the caller may reuse the chunk's buffer.
     this.#pending = Uint8Array.from(bytes.subarray(at))
   }
 }

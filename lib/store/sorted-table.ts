@@ -1,14 +1,14 @@
 /**
  * A map that iterates in ascending key order (UTF-16 code units: the same on every machine). Pure.
  *
- * Keys lie in chunks: a key that comes or goes moves the rest of its own chunk, however many other chunks there are. An iteration reads the
- * table as it was at the call, however it changes meanwhile: the next change copies the chunk that it touches.
+ * Keys are stored in chunks, so an insert or delete shifts only one chunk. Chunks are copied on write, so an iterator sees the
+ * table as it was when the iterator was created.
  */
 export class SortedTable<T> {
   readonly #items = new Map<string, T>()
-  /** Ascending within each chunk and from chunk to chunk; none is empty. */
+  /** Keys ascend within and across chunks. No chunk is empty. */
   #chunks: Chunk<T>[] = []
-  /** Chunks of an older age, and the list of chunks while it is `#isRead`, may be read by an iteration and are not changed any more. */
+  /** Iterators may hold chunks of an older age, and the chunk list while `#isRead` is set. Copy these before a write. */
   #age = 0
   #isRead = false
 
@@ -23,7 +23,7 @@ export class SortedTable<T> {
   set(key: string, item: T): void {
     const isNew = !this.#items.has(key)
     this.#items.set(key, item)
-    // A key behind all others goes into the last chunk.
+    // A key greater than all others goes into the last chunk.
     const at = Math.min(chunkOf(this.#chunks, key), this.#chunks.length - 1)
     if (at === -1) {
       this.#replace(0, 0, { keys: [key], items: [item], age: this.#age })
@@ -38,7 +38,7 @@ export class SortedTable<T> {
     chunk.keys.splice(place, 0, key)
     chunk.items.splice(place, 0, item)
     if (chunk.keys.length <= chunkKeysMax) return
-    // Keys that arrive in order leave full chunks behind them, others halves.
+    // Split at the end when keys arrive in order, which leaves full chunks. Otherwise split in the middle.
     const cut = place === chunkKeysMax ? chunkKeysMax : chunkKeysMax / 2
     this.#replace(at + 1, 0, { keys: chunk.keys.splice(cut), items: chunk.items.splice(cut), age: this.#age })
   }
@@ -89,12 +89,12 @@ export class SortedTable<T> {
 
 interface Chunk<T> {
   readonly keys: string[]
-  /** Of the key at the same place. */
+  /** items[i] belongs to keys[i]. */
   readonly items: T[]
   readonly age: number
 }
 
-/** More make each change dearer, fewer lengthen the list of chunks; from 64 to 512 it hardly matters. */
+/** Larger chunks make each write slower; smaller chunks lengthen the chunk list. Sizes from 64 to 512 perform about the same. */
 const chunkKeysMax = 256
 
 function itemAt<T>({ items }: Chunk<T>, place: number): T {
@@ -127,7 +127,7 @@ function* withPrefix<T>(chunks: readonly Chunk<T>[], prefix: string, after: stri
   }
 }
 
-/** Place of the first chunk that ends with `key` or behind it. */
+/** The index of the first chunk whose last key is at least `key`. */
 function chunkOf<T>(chunks: readonly Chunk<T>[], key: string): number {
   return firstWhere(chunks.length, (at) => {
     const { keys } = chunks[at] as Chunk<T>
@@ -135,12 +135,12 @@ function chunkOf<T>(chunks: readonly Chunk<T>[], key: string): number {
   })
 }
 
-/** Place of the first key not below `key`. */
+/** The index of the first key that is at least `key`. */
 function firstFrom(keys: readonly string[], key: string): number {
   return firstWhere(keys.length, (at) => (keys[at] as string) >= key)
 }
 
-/** The first of `count` places for which it holds, where it holds for all behind that one. */
+/** Binary search for the first index below `count` where the monotonic predicate holds. Returns `count` if it never holds. */
 function firstWhere(count: number, holds: (at: number) => boolean): number {
   let low = 0
   let high = count

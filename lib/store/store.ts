@@ -1,4 +1,4 @@
-/** The replicated store: a state machine for raft below, view, submit and watch above. */
+/** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
 import { setImmediate } from 'node:timers/promises'
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
@@ -20,26 +20,26 @@ import { Tables } from './tables.js'
 import type { View } from './view.js'
 import { Watchers, type WatchOptions } from './watch.js'
 
-/** How a command gets into the raft log; answers with what applying it answered. */
+/** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (
   data: Uint8Array,
   options: { readonly requestId: string; readonly deadlineMs: number; readonly signal?: AbortSignal },
 ) => Promise<Outcome>
 
 export interface StoreOptions {
-  /** Where the store notes how far it has applied the log; the tables are in memory only, and built anew from the log. */
+  /** Where the store records its applied index. The tables live only in memory and are rebuilt from the log. */
   readonly storage?: Storage
-  /** Without it the store only follows: every submit is refused with ERR_SKEIN_NOT_LEADER. */
+  /** If omitted, the store is read-only and every submit fails with ERR_SKEIN_NOT_LEADER. */
   readonly propose?: Propose
   readonly clock: Clock
-  /** Makes request ids: must differ between peers. */
+  /** The source of request ids. Its sequence must differ between peers. */
   readonly random: Random
 }
 
 export interface SubmitOptions {
-  /** Makes a retry safe; default a new one. */
+  /** Reusing an id makes a retry safe. Default: a new id. */
   readonly requestId?: string
-  /** Who asks: as `StoreCommand.by`. */
+  /** See `StoreCommand.by`. */
   readonly by: string
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
@@ -48,7 +48,7 @@ export interface SubmitOptions {
 
 export type Accepted = Extract<Outcome, { ok: true }>
 
-/** Told once per batch of applied entries. Must not throw, and must not submit synchronously. */
+/** Called once per batch of applied entries. Must not throw, and must not submit synchronously. */
 export type ChangeListener = (changes: readonly Change[], version: number) => void
 
 export class Store implements AsyncDisposable {
@@ -60,7 +60,7 @@ export class Store implements AsyncDisposable {
   readonly #listeners = new Set<ChangeListener>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
-  /** Changes of entries applied since watchers were last told. */
+  /** Changes that have been applied but not yet sent to watchers. */
   #untold: Change[] = []
 
   /**
@@ -80,32 +80,32 @@ export class Store implements AsyncDisposable {
     this.#note = note
   }
 
-  /** Raft index of the last entry the tables hold: raft goes on after it. */
+  /** Raft index of the last applied entry. */
   get appliedIndex(): number {
     return this.#tables.version
   }
 
-  /** Index of an entry that the tables held in an earlier life: the log reaches at least this far, or has lost entries. */
+  /** An index that was applied before this process started. A log that ends before this index has lost entries. */
   get reachedIndex(): number {
     return this.#note?.foundIndex ?? 0
   }
 
-  /** Never rejects: undefined after `close`, the error if its storage refused a write. */
+  /** Resolves to undefined after `close`, or to the error of a failed storage write. Never rejects. */
   get ended(): Promise<unknown> {
     return this.#note?.ended ?? this.#closed.promise
   }
 
-  /** The tables as they are, live: read what belongs together without awaiting, and ask again after. */
+  /** A live view of the tables. Reads are consistent only until the next await; call this again afterwards. */
   view(): View {
     return this.#tables
   }
 
-  /** Every row as it is at the call, in the order of a snapshot, however the tables change while they are read. */
+  /** All rows in snapshot order, as of this call. Later changes do not affect the iteration. */
   rows(): Iterable<Row> {
     return this.#tables.rows()
   }
 
-  /** Applies one committed entry, and answers with its outcome on every replica alike. */
+  /** Applies one committed entry and returns its outcome, which is the same on every replica. */
   apply(data: Uint8Array, { index }: { readonly index: number }): Outcome {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
@@ -119,7 +119,7 @@ export class Store implements AsyncDisposable {
     return outcome
   }
 
-  /** Everything up to `index` is applied, entries that were not ours too: watchers are told. */
+  /** Notifies watchers. Raft calls this when all entries up to `index` are applied, including raft's internal entries. */
   applied(index: number): void {
     this.#tables.version = Math.max(this.#tables.version, index)
     const changes = this.#untold
@@ -128,7 +128,7 @@ export class Store implements AsyncDisposable {
     this.#tell(changes)
   }
 
-  /** The tables as they are at the call, encoded while they are read; other work gets its turn between chunks. */
+  /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
   snapshot(): AsyncIterable<Uint8Array> {
     return paced(snapshotChunks(this.#tables))
   }
@@ -152,12 +152,13 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Proposes operations as one command, all or none; resolves once it is applied where it was proposed.
-   * @throws {SkeinError} the reason of a refusal by its code; ERR_SKEIN_PRECONDITION (not all managers know such operations);
-   * ERR_SKEIN_TOO_LARGE; ERR_SKEIN_NOT_LEADER, ERR_SKEIN_NO_QUORUM (not happened); ERR_SKEIN_OUTCOME_UNKNOWN (a retry with the same `requestId` is safe)
+   * Proposes operations as one atomic command. Resolves once this replica has applied it.
+   * @throws {SkeinError} the error of a refused operation; ERR_SKEIN_PRECONDITION (a manager is too old for an operation);
+   * ERR_SKEIN_TOO_LARGE; ERR_SKEIN_NOT_LEADER, ERR_SKEIN_NO_QUORUM (not applied); ERR_SKEIN_OUTCOME_UNKNOWN (a retry with the
+   * same `requestId` is safe)
    */
   async submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
-    // What is proposed enters the log in the order of the calls: nothing is awaited but where it must be.
+    // Commands must enter the log in call order, so await only when necessary.
     if (!isLevelReached(this.#tables, ops)) await levelReached(this, ops, this.#clock, options)
     let decided: readonly Op[] | undefined
     try {
@@ -166,7 +167,8 @@ export class Store implements AsyncDisposable {
       if (!(error instanceof SkeinError) || error.code === 'ERR_SKEIN_INVALID_SPEC') throw error
     }
     if (decided === undefined || decided.length < ops.length) {
-      // Refused, or nothing to change: by tables that lack what is on its way, or what another leader wrote since this one was deposed.
+      // A refusal or no-op may rest on stale tables: commands may be in flight, or this leader may be deposed. Commit an empty
+      // command, then decide again.
       await this.#submit([], { ...options, requestId: makeId(this.#random) })
       const answered = options.requestId === undefined ? undefined : this.#tables.outcomeOf(options.requestId)
       if (answered?.ok === true) return answered
@@ -188,26 +190,26 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Resolves once the tables hold everything that was proposed here before the call and will happen: an empty command comes after it in the log.
+   * Commits an empty command. Afterwards the tables include every earlier proposal of this replica that will ever commit.
    * @throws {SkeinError} as `submit`
    */
   async barrier(): Promise<void> {
-    // However slow the disks are: another entry would only come after this one.
+    // Wait without a deadline, because a retry would only queue behind this entry.
     await this.#submit([], { by: 'leader', deadlineMs: Number.POSITIVE_INFINITY })
   }
 
-  /** Changes from now or after `since`, until the signal fires or the store closes; bounded, with marks and resyncs. */
+  /** Streams changes from now, or after `since`, until the signal fires or the store closes. A slow reader gets a resync. */
   watch(options?: WatchOptions): AsyncIterable<StoreChange> {
     return this.#watchers.watch(options)
   }
 
-  /** Calls back in the turn in which changes are applied; returns how to stop that. */
+  /** Calls the listener synchronously after changes are applied. Returns a function that unsubscribes. */
   onChange(listener: ChangeListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  /** Ends every watch and notes how far it came. Any number of times. */
+  /** Ends every watch and records the applied index. Idempotent. */
   async close(): Promise<void> {
     this.#watchers.close()
     this.#listeners.clear()
@@ -229,18 +231,20 @@ export class Store implements AsyncDisposable {
 
 /** The error a refused command's caller gets. */
 export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
-  // Codes and details come from SkeinErrors that apply caught; the outcome has carried them through bytes.
+  // The casts are safe: code and detail come from a SkeinError that apply caught.
   return new SkeinError(code as ErrorCode, message || wordsOf(code, detail), detail as ErrorDetail[ErrorCode])
 }
 
-/** Of an answer that was given before: the tables keep no words, which releases may choose differently. */
+/**
+ * Builds the message for a repeated request that was refused. Stored outcomes have no message, because wording varies by release.
+ */
 function wordsOf(code: string, detail: unknown): string {
   const said = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
   const facts = said.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
   return `refused already when it was first asked (${[code, ...facts].join(', ')}); look at how things are now, and ask anew`
 }
 
-/** The command, or the refusal every replica gives to bytes that are none. */
+/** Returns the command, or for malformed bytes a refusal that is the same on every replica. */
 function decoded(data: Uint8Array): StoreCommand | Extract<Outcome, { ok: false }> {
   try {
     return decodeCommand(data)

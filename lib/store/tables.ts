@@ -1,4 +1,4 @@
-/** The replicated tables with their indexes: one way in (`write`), the View and `read` out. Pure; changed only by apply and restore. */
+/** The replicated tables and their indexes. Only apply and restore change them, through `write`. Pure. */
 import { unreachable } from '../base/assert.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
@@ -15,11 +15,11 @@ import { SortedTable } from './sorted-table.js'
 import { type LastGenerations, TaskIndex } from './task-index.js'
 import type { KeyValue, View } from './view.js'
 
-/** Commands whose outcome is remembered, so that a retry within them happens once. */
+/** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsKept = 32_768
 
 export class Tables implements View {
-  /** Raft index of the last applied entry; set by whoever applies. */
+  /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
   #counters: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
   #cluster: Cluster | undefined
@@ -59,7 +59,7 @@ export class Tables implements View {
   nodeCount(): number {
     return this.#nodes.size
   }
-  /** Of what is said of all nodes in words of any length, as it is sent. */
+  /** The approximate encoded size of all nodes' names, addresses, labels and descriptions. */
   get nodesBytes(): number {
     return this.#nodesBytes
   }
@@ -106,7 +106,7 @@ export class Tables implements View {
   taskCountOfService(service: string): number {
     return this.#tasks.countOfService(service)
   }
-  /** Tasks made from this version of the spec that are not yet forgotten. */
+  /** The number of stored tasks that use this spec version. */
   taskCountOfSpec(service: string, specVersion: number): number {
     return this.#tasksPerSpec.get(specKey(service, specVersion)) ?? 0
   }
@@ -116,7 +116,7 @@ export class Tables implements View {
   slotsOfService(service: string): Iterable<LastGenerations[number]> {
     return this.#tasks.slots(service)
   }
-  /** For a service without tasks. Answers what was forgotten. */
+  /** Deletes and returns the generation counters of a service that has no tasks. */
   forgetSlots(service: string): LastGenerations {
     return this.#tasks.takeGenerations(service)
   }
@@ -150,7 +150,7 @@ export class Tables implements View {
   networkByName(name: string): Network | undefined {
     return this.#networks.byName(name)
   }
-  /** The default one among them. */
+  /** Includes the default network. */
   networks(): Iterable<Network> {
     return this.#networks.values()
   }
@@ -160,11 +160,11 @@ export class Tables implements View {
   keys(prefix: string, after?: string): Iterable<KeyValue> {
     return this.#kv.valuesWithPrefix(prefix, after)
   }
-  /** Of all keys and their values. */
+  /** The total size of all keys and values. */
   get keysBytes(): number {
     return this.#keysBytes
   }
-  /** The answer given to this request, if it was among the last `requestsKept`. */
+  /** The outcome of this request, if it is among the last `requestsKept`. */
   outcomeOf(requestId: string): Outcome | undefined {
     return this.#outcomeByRequest.get(requestId)
   }
@@ -202,7 +202,7 @@ export class Tables implements View {
   }
 
   write(row: Row): void {
-    // A task holds nothing deeper, and there may be very many.
+    // Tasks are flat and numerous, so use the cheaper shallow freeze.
     if (row.kind === 'task') Object.freeze(row.record)
     else deepFreeze(row.record)
     switch (row.kind) {
@@ -250,8 +250,8 @@ export class Tables implements View {
   }
 
   /**
-   * Every row in a fixed order: equal tables give equal rows. They are those at the call, however the tables change while they are read; the
-   * keys, which may be very many, are not copied for that.
+   * All rows as of this call, in a fixed order. Later changes do not affect the iteration. Key-value rows can be very many, so
+   * they are read from a copy-on-write iterator instead of a copy.
    */
   rows(): Generator<Row> {
     return joined([...this.#rowsBeforeKeys()], this.#kv.values(), [...this.#rowsBehindKeys()])
@@ -318,15 +318,15 @@ function keyBytes(record: KeyValue | undefined): number {
   return record === undefined ? 0 : Buffer.byteLength(record.key) + record.value.byteLength
 }
 
-/** A text's length goes before it: many short labels are more than their letters. */
+/** The length prefix of each encoded string. It matters when a node has many short labels. */
 const lengthBytes = 3
 
-/** Its `message` is not among them: that is the leader's, and short. */
+/** Excludes `message`, which the leader writes and keeps short. */
 function nodeBytes(node: Node | undefined): number {
   if (node === undefined) return 0
   const { name, address, labels, description } = node
   const { hostname = '', os = '', arch = '', drivers = [] } = description ?? {}
-  // Of itself a node says little more than that at first: who came in has room for it.
+  // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
   return (
     Math.max(aboutBytesMin, bytesOf([address, hostname, os, arch, ...drivers])) +
     bytesOf([name, ...Object.entries(labels).flat()])
@@ -345,7 +345,7 @@ function put<Key, T>(table: { set(key: Key, item: T): unknown; delete(key: Key):
 }
 
 function deepFreeze(value: unknown): void {
-  // Bytes cannot be frozen; whoever holds them must not write into them.
+  // Typed arrays cannot be frozen. Readers must not modify them.
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return
   Object.freeze(value)
   for (const key in value) deepFreeze((value as Readonly<Record<string, unknown>>)[key])

@@ -1,9 +1,9 @@
-/** Tasks by handle, by place (service, slot, generation) and by node. Pure. */
+/** Indexes tasks by handle, by (service, slot, generation) and by node. Pure. */
 import { parseTaskId, type Task } from '../model/task.js'
 import { SortedTable } from './sorted-table.js'
 
 interface Slot {
-  /** Survives its tasks, so that a generation is never given twice. */
+  /** Kept after the slot's tasks are deleted, so that a generation is never reused. */
   lastGeneration: number
   /** Generation ascending. */
   readonly tasks: Task[]
@@ -14,16 +14,16 @@ interface Places {
   readonly slots: (Slot | undefined)[]
   used: number
   tasks: number
-  /** Tasks that run and should, by node. */
+  /** Per node, the number of tasks whose observed and desired states are both `running`. */
   readonly running: Map<string, number>
 }
 
-/** Of the slots of one service. */
+/** The last generation of each slot of one service. */
 export type LastGenerations = readonly { readonly slot: number; readonly lastGeneration: number }[]
 
 interface NodeTasks {
   readonly handles: Set<number>
-  /** In order of place; undefined after a task came or went. */
+  /** Handles sorted by service, slot and generation. Reset to undefined when a task is added or removed. */
   ordered: number[] | undefined
 }
 
@@ -84,19 +84,19 @@ export class TaskIndex {
     return generation === 0 ? undefined : generation
   }
 
-  /** undefined forgets the slot's count. */
+  /** A generation of undefined deletes the slot's counter. */
   setLastGeneration(service: string, slot: number, generation: number | undefined): void {
     const places = this.#places(service)
     this.#slot(places, slot).lastGeneration = generation ?? 0
     this.#dropIfEmpty(service, places, slot)
   }
 
-  /** Ids of services with a slot, ascending; also of removed ones whose tasks linger. */
+  /** Ids of services that have a slot, ascending. Includes removed services that still have tasks. */
   *services(): Generator<string> {
     yield* this.#byService.keys()
   }
 
-  /** Forgets all last generations of a service without tasks at once, for there may be very many; answers them. */
+  /** Deletes and returns all generation counters of a service without tasks. One step is faster than deleting each slot. */
   takeGenerations(service: string): LastGenerations {
     const slots = [...this.slots(service)]
     this.#byService.delete(service)
@@ -124,7 +124,7 @@ export class TaskIndex {
     if (places !== undefined) yield* tasksOf(places, fromSlot)
   }
 
-  /** By node. */
+  /** The number of running tasks per node. */
   runningOfService(service: string): ReadonlyMap<string, number> {
     return this.#byService.get(service)?.running ?? none
   }
@@ -155,7 +155,7 @@ export class TaskIndex {
   #slot(places: Places, number: number): Slot {
     const known = places.slots[number - 1]
     if (known !== undefined) return known
-    // Filled, not left sparse: an array with holes turns into a slow dictionary.
+    // Fill the gaps, because V8 turns a sparse array into a slow dictionary.
     while (places.slots.length < number) places.slots.push(undefined)
     const slot: Slot = { lastGeneration: 0, tasks: [] }
     places.slots[number - 1] = slot

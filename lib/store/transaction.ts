@@ -1,4 +1,4 @@
-/** Reads a view, gathers operations, becomes one command. */
+/** A transaction reads a view, collects operations and submits them as one command. */
 import { isSkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import type { Store, SubmitOptions } from './store.js'
@@ -10,13 +10,15 @@ export interface Transaction {
 }
 
 export interface TransactionOptions extends SubmitOptions {
-  /** Tries again from a fresh view when someone else changed what this read; default 0, the conflict is thrown. */
+  /** How often to retry on a fresh view after a version conflict. Default 0: the conflict is thrown. */
   readonly retriesMax?: number
 }
 
 /**
- * Runs `work` (synchronous, perhaps several times) and submits what it added as one command; resolves with what it returned
- * and the command's version. With a `requestId` of the caller's, a repeated call answers for the first; look the object up by name then.
+ * Runs the synchronous `work`, possibly several times, and submits its operations as one command. Resolves with the result of
+ * `work` and the command's version.
+ * A repeated `requestId` returns the first command's version. Ids made by the repeated `work` were not stored, so look the object
+ * up by name.
  * @throws {SkeinError} as `Store.submit`, and whatever `work` throws: then nothing was submitted
  */
 export async function transact<T>(
@@ -36,7 +38,9 @@ export async function transact<T>(
   }
 }
 
-/** A refusal is remembered under its request id too: each try has its own, derived so that the caller's retry finds it again. */
+/**
+ * Each attempt needs its own id, because refusals are remembered too. Derived ids let the caller's retry find the same outcomes.
+ */
 function retryId({ requestId }: SubmitOptions, attempt: number): { readonly requestId?: string } {
   return requestId === undefined ? {} : { requestId: `${requestId}.${attempt}` }
 }

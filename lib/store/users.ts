@@ -1,4 +1,4 @@
-/** What keeps an object that services may use from being removed, and what is said where there is none. Pure. */
+/** Errors for secrets, configs and networks that are missing or still used by a service. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { NamedHead } from '../model/head.js'
 import type { PayloadKind } from '../model/payload.js'
@@ -8,7 +8,7 @@ import type { View } from './view.js'
 
 type UsedKind = PayloadKind | 'network'
 
-/** Services that a refusal names at most. */
+/** The most services that an error lists. */
 const namedMax = 10
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -24,7 +24,6 @@ export function missing(kind: UsedKind, id: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${id}: there is none; see the list of ${kind}s`, { kind, ref: id })
 }
 
-/** By name, and how many more. */
 function named(services: readonly Service[]): string {
   const more = services.length > namedMax ? ` and ${services.length - namedMax} more` : ''
   const names = services.slice(0, namedMax).map(({ spec }) => spec.name)

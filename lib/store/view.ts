@@ -15,14 +15,14 @@ export interface KeyValue {
 }
 
 /**
- * Named finders over the replicated tables; what planners and readers see. Synchronous; records are frozen.
+ * Synchronous read access to the replicated tables, for planners and other readers. Records are frozen.
  * Iteration order is fixed (ids ascending; tasks by slot, then generation), so that equal tables give equal plans.
  */
 export interface View {
   /** Raft index of the last applied entry. */
   readonly version: number
   readonly cluster: Cluster | undefined
-  /** The answer given to this request, if it was among the last `requestsKept`. */
+  /** The outcome of this request, if it is among the last `requestsKept`. */
   outcomeOf(requestId: string): Outcome | undefined
   node(id: string): Node | undefined
   nodeByName(name: string): Node | undefined
@@ -35,11 +35,11 @@ export interface View {
   task(handle: number): Task | undefined
   taskById(id: string): Task | undefined
   tasks(): Iterable<Task>
-  /** @param fromSlot leaves out the slots before it. */
+  /** @param fromSlot The first slot to include. */
   tasksOfService(service: string, fromSlot?: number): Iterable<Task>
-  /** Ids of services that have tasks or had some, ascending; also of removed ones whose tasks are not forgotten yet. */
+  /** Ids of services that have or had tasks, ascending. Includes removed services that still have tasks. */
   servicesOfTasks(): Iterable<string>
-  /** How many tasks of the service run and should, by node. */
+  /** Per node, the number of the service's tasks whose observed and desired states are both `running`. */
   runningOfService(service: string): ReadonlyMap<string, number>
   /** Generation ascending. */
   tasksOfSlot(service: string, slot: number): Iterable<Task>
@@ -53,10 +53,10 @@ export interface View {
   configs(): Iterable<Config>
   network(id: string): Network | undefined
   networkByName(name: string): Network | undefined
-  /** The default one among them. */
+  /** Includes the default network. */
   networks(): Iterable<Network>
   key(key: string): KeyValue | undefined
-  /** Of all keys and their values. */
+  /** The total size of all keys and values. */
   readonly keysBytes: number
   keys(prefix: string, after?: string): Iterable<KeyValue>
 }

@@ -1,4 +1,4 @@
-/** Changes handed to whoever watches: resumable from a version, bounded, never silent. */
+/** Delivers changes to watchers. A watch can resume from a version, has a bounded queue, and sends periodic keep-alive marks. */
 import { BoundedQueue } from '../base/bounded-queue.js'
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
@@ -8,29 +8,29 @@ import type { Change, ChangeKind, StoreChange } from './changes.js'
 export type { StoreChange } from './changes.js'
 
 export interface WatchOptions {
-  /** Only these; default all. */
+  /** The kinds of objects to watch. Default: all. */
   readonly kinds?: readonly ChangeKind[]
-  /** What came after this version, be it a list's or that of the last change taken; default what comes from now on. */
+  /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
   readonly signal?: AbortSignal
 }
 
 /** Changes one watcher may fall behind before it must list again. */
 export const queuedMax = 10_000
-/** Changes kept for watchers that come back. */
+/** The number of changes retained for watchers that resume. */
 export const retainedMax = 10_000
-/** What the values in them may weigh together, for each of the two: keys may hold a mebibyte each. */
+/** The limit on value bytes in each watcher's queue and in the retained changes. A single value can be 1 MiB. */
 export const heldBytesMax = 16 * 1024 * 1024
-/** Longest silence of a watch, in milliseconds. */
+/** The interval between keep-alive marks. */
 export const markEveryMs = 10_000
 
 export class Watchers {
   readonly #marks: Rounds
-  /** Each with what lets go of its marks and its signal. */
+  /** Maps each watcher to the function that stops its marks and removes its abort listener. */
   readonly #watchers = new Map<Watcher, () => void>()
   #retained: Change[] = []
   #retainedBytes = 0
-  /** Changes up to here are no longer retained. */
+  /** Changes up to this version are no longer retained. */
   #forgotten: number
   #version: number
   #closed = false
@@ -41,12 +41,12 @@ export class Watchers {
     this.#version = version
   }
 
-  /** Everything up to `version` has been told. */
+  /** All changes up to this version have been published. */
   get version(): number {
     return this.#version
   }
 
-  /** `untold` are all there are of each command among them, on every replica in the same order. */
+  /** `untold` must hold all changes of each command in it, in the same order on every replica. */
   publish(untold: readonly Change[], version: number): void {
     this.#version = version
     const changes = withPlaces(untold)
@@ -54,13 +54,13 @@ export class Watchers {
       this.#retained.push(change)
       this.#retainedBytes += valueBytes(change)
     }
-    // Halving keeps this amortised: between one and two times the bounds are held.
+    // Trim only at twice the limit, which amortises the cost of copying.
     if (this.#retained.length > 2 * retainedMax || this.#retainedBytes > 2 * heldBytesMax) this.#forget()
     if (changes.length === 0) return
     for (const watcher of this.#watchers.keys()) watcher.push(changes)
   }
 
-  /** The oldest, until what is left is within the bounds. */
+  /** Drops the oldest changes until the rest is within the limits. */
   #forget(): void {
     let cut = 0
     for (; this.#retained.length - cut > retainedMax || this.#retainedBytes > heldBytesMax; cut++)
@@ -69,7 +69,7 @@ export class Watchers {
     this.#retained = this.#retained.slice(cut)
   }
 
-  /** The tables were replaced as a whole: nobody can go on from where they were. */
+  /** Called after a snapshot has replaced the tables. Every watcher must resync. */
   reset(version: number): void {
     this.#version = version
     this.#retained = []
@@ -92,7 +92,7 @@ export class Watchers {
     if (since < this.#forgotten) watcher.lose()
     else watcher.push(this.#retained)
     const stopMarks = this.#marks.add(() => watcher.owe(this.#version))
-    // Not left to the reader: one that went away between two changes never comes back to here.
+    // Release on abort too. A reader that abandons the iterator between two changes never reaches the `finally` block.
     const release = (): void => {
       signal?.removeEventListener('abort', release)
       stopMarks()
@@ -113,10 +113,10 @@ export class Watchers {
   }
 }
 
-/** One reader's place: what it has not taken yet, whether something was lost to it, whether a mark is owed. */
+/** One reader's state: its queued changes, whether it has missed changes, and whether a mark is due. */
 class Watcher {
   readonly #kinds: ReadonlySet<ChangeKind> | undefined
-  /** It has what came up to here, by its own word: perhaps from a replica that is ahead of this one. */
+  /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
   readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
   #queuedBytes = 0
@@ -130,7 +130,7 @@ class Watcher {
   }
 
   push(changes: readonly Change[]): void {
-    // After a loss nothing needs keeping: the reader lists again when it takes the resync, and sees all of it.
+    // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
     for (const change of changes) {
       if (this.#lost) return
       if (change.version <= this.#since || this.#kinds?.has(change.kind) === false) continue
@@ -148,13 +148,13 @@ class Watcher {
   }
 
   owe(version: number): void {
-    // No replica is behind for so long: the reader comes from a cluster, or a log, that is no more.
+    // If the reader is still ahead when a mark is due, assume that its version comes from another cluster or a discarded log.
     if (version < this.#since) this.lose()
     else this.#owed = true
     this.wake()
   }
 
-  /** What to hand out next; `version` is what a resync or a mark speaks for. */
+  /** Returns the next event. A resync or mark reports `version`. */
   take(version: number): StoreChange | undefined {
     if (this.#lost) {
       this.#lost = false
@@ -172,7 +172,7 @@ class Watcher {
     return { type: 'mark', version: Math.max(version, this.#since) }
   }
 
-  /** Whether more of the same command is to come; what is of other kinds does not count. */
+  /** True if the queue holds another change from the same command. */
   #isMidway(change: Change): boolean {
     const next = this.#queue.peek()
     return next !== undefined && commandOf(next) === commandOf(change)
@@ -190,8 +190,9 @@ class Watcher {
 }
 
 /**
- * Each change under a version of its own, so that whoever stops between two of one command can go on from there: the last has the
- * command's, those before it lie between that and the one below. In the lower half: rounded to an integer they repeat, and lose nothing.
+ * Gives each change a distinct version, so that a reader can resume in the middle of a command. The last change keeps the
+ * command's version v. Earlier changes get fractions between v - 1 and v - 0.5, so a reader that rounds them sees duplicates but
+ * misses nothing.
  */
 function withPlaces(changes: readonly Change[]): readonly Change[] {
   const placed: Change[] = []
@@ -212,7 +213,7 @@ function commandOf({ version }: Change): number {
   return Math.ceil(version)
 }
 
-/** Of keys, before and after; all other records are small. */
+/** The size of a key's old and new values. Other records are small and count as 0. */
 function valueBytes(change: Change): number {
   if (change.kind !== 'kv') return 0
   return (change.was?.value.length ?? 0) + (change.type === 'set' ? change.object.value.length : 0)
