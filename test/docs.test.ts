@@ -26,7 +26,7 @@ import { payloadBytesMax } from '../lib/model/payload.js'
 import { replicasMax } from '../lib/model/resolve-service.js'
 import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
 import type { RaftRunnerMetrics } from '../lib/raft/index.js'
-import { keyBytesMax, valueBytesMax } from '../lib/store/apply-cluster.js'
+import { keyBytesMax, valueBytesMax } from '../lib/store/apply-kv.js'
 import { commandBytesMax } from '../lib/store/command-codec.js'
 import { fakeWorld, run } from './cli/fake-world.js'
 

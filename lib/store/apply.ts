@@ -5,7 +5,8 @@
 import { SkeinError } from '../base/errors.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
-import { deleteKey, foundCluster, putKey, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
+import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
+import { deleteKey, putKey } from './apply-kv.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
   certifyNode,

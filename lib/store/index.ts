@@ -6,7 +6,7 @@
  * @module
  */
 export { type Applied, applyCommand } from './apply.js'
-export { keyBytesMax, valueBytesMax } from './apply-cluster.js'
+export { keyBytesMax, valueBytesMax } from './apply-kv.js'
 export type { Change, ChangeKind, StoreChange } from './changes.js'
 export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'

@@ -7,7 +7,7 @@ import type { Peer, PeerOptions, ServiceSpec } from '../../lib/index.js'
 import { WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { systemClock } from '../../lib/peer/machine/system-world.js'
-import { valueBytesMax } from '../../lib/store/apply-cluster.js'
+import { valueBytesMax } from '../../lib/store/apply-kv.js'
 import { eventually, freshDir, quick, type Teardown } from './support.js'
 import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from './traces.js'
 
