@@ -16,16 +16,16 @@ export type OpenSecret = (id: string) => Uint8Array | undefined
 /** The most payload bytes in one message. Small pieces let task updates get through on a slow link. */
 const payloadsPerMessageBytes = 32 * 1024
 
-type PayloadNews = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
+type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
 
 export class AssignmentFeed {
   readonly #node: string
   readonly #open: OpenSecret
   /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
-  readonly #told = new Map<string, DesiredState>()
+  readonly #sent = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
   readonly #configs = new PayloadFeed()
-  #managersTold = ''
+  #managersSent = ''
   #sequence = 0
 
   constructor(node: string, open: OpenSecret = () => undefined) {
@@ -35,30 +35,30 @@ export class AssignmentFeed {
 
   /** The full set of assignments. The worker stops and forgets any task that is not in it. */
   complete(view: View, managers: readonly ManagerAddress[]): Assignments {
-    this.#told.clear()
+    this.#sent.clear()
     this.#secrets.beginAnew()
     this.#configs.beginAnew()
-    this.#managersTold = JSON.stringify(managers)
+    this.#managersSent = JSON.stringify(managers)
     this.#sequence = 1
     const set = [...view.tasksOfNode(this.#node)].map((task) => this.#tell(view, task))
-    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...this.#payloadNews(view), managers }
+    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...this.#payloadUpdates(view), managers }
   }
 
   /** What changed for the worker since the last message; undefined when nothing did. */
   difference(view: View, managers: readonly ManagerAddress[]): Assignments | undefined {
-    assert(this.#sequence > 0, 'a difference applies to something told before')
+    assert(this.#sequence > 0, 'the full set is sent before any difference')
     const current = new Set<string>()
     const set: AssignedTask[] = []
     for (const task of view.tasksOfNode(this.#node)) {
       const id = taskId(task)
       current.add(id)
-      if (this.#told.get(id) !== task.desired) set.push(this.#tell(view, task))
+      if (this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task))
     }
-    const remove = [...this.#told.keys()].filter((id) => !current.has(id))
-    for (const id of remove) this.#told.delete(id)
+    const remove = [...this.#sent.keys()].filter((id) => !current.has(id))
+    for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
-    const news = this.#payloadNews(view)
-    const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(news).length === 0
+    const updates = this.#payloadUpdates(view)
+    const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
     if (isQuiet && newManagers === undefined) return undefined
     const appliesTo = this.#sequence++
     return {
@@ -67,7 +67,7 @@ export class AssignmentFeed {
       resultsIn: this.#sequence,
       set,
       remove,
-      ...news,
+      ...updates,
       ...(newManagers && { managers: newManagers }),
     }
   }
@@ -76,7 +76,7 @@ export class AssignmentFeed {
     const spec = view.spec(task.service, task.specVersion)
     assert(spec !== undefined, 'a spec is kept while a task refers to it')
     const id = taskId(task)
-    this.#told.set(id, task.desired)
+    this.#sent.set(id, task.desired)
     return {
       id,
       service: task.service,
@@ -89,7 +89,7 @@ export class AssignmentFeed {
   }
 
   /** The next pieces of secrets and configs to send, and the ids to drop. Call again until the result is empty. */
-  #payloadNews(view: View): PayloadNews {
+  #payloadUpdates(view: View): PayloadUpdates {
     const needed = payloadsNeeded(view, this.#node)
     const dropSecrets = this.#secrets.dropped(needed.secret)
     const dropConfigs = this.#configs.dropped(needed.config)
@@ -106,8 +106,8 @@ export class AssignmentFeed {
 
   #newManagers(managers: readonly ManagerAddress[]): readonly ManagerAddress[] | undefined {
     const text = JSON.stringify(managers)
-    if (text === this.#managersTold) return undefined
-    this.#managersTold = text
+    if (text === this.#managersSent) return undefined
+    this.#managersSent = text
     return managers
   }
 }
@@ -123,7 +123,7 @@ function copied(piece: AssignedPayload): AssignedPayload {
 function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
   const needed = { secret: new Set<string>(), config: new Set<string>() }
   for (const task of view.tasksOfNode(node)) {
-    if (isTerminal(task.observed) || isStopWished(task)) continue
+    if (isTerminal(task.observed) || isStopDesired(task)) continue
     const spec = view.spec(task.service, task.specVersion)
     for (const { id } of spec?.task.secrets ?? []) needed.secret.add(id)
     for (const { id } of spec?.task.configs ?? []) needed.config.add(id)
@@ -135,6 +135,6 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
   return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
 }
 
-function isStopWished({ desired }: Task): boolean {
+function isStopDesired({ desired }: Task): boolean {
   return desired === 'shutdown' || desired === 'remove'
 }

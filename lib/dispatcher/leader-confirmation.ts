@@ -5,19 +5,19 @@
 import type { Clock } from '../base/clock.js'
 import { type Moment, momentOf, sinceMs } from '../base/moment.js'
 
-export interface StandingWorld {
+export interface LeaderConfirmationWorld {
   readonly clock: Clock
   /** Resolves when a majority has confirmed, since the call, that this manager leads; rejects otherwise. */
   confirm(): Promise<void>
 }
 
 export class LeaderConfirmation {
-  readonly #world: StandingWorld
+  readonly #world: LeaderConfirmationWorld
   #confirmed: Moment | undefined
   #isAsking = false
   #cancel: (() => void) | undefined
 
-  constructor(world: StandingWorld) {
+  constructor(world: LeaderConfirmationWorld) {
     this.#world = world
   }
 

@@ -5,17 +5,17 @@ const whole = Number.POSITIVE_INFINITY
 /** Tracks which secrets or configs have been sent to one worker, and picks the next pieces. Pure. */
 export class PayloadFeed {
   /** Bytes sent per payload id, or `whole` once the last piece has been sent. */
-  readonly #toldBytes = new Map<string, number>()
+  readonly #sentBytes = new Map<string, number>()
 
   /** Starts again from a worker that holds no payloads. */
   beginAnew(): void {
-    this.#toldBytes.clear()
+    this.#sentBytes.clear()
   }
 
   /** Forgets and returns the ids that were sent but are no longer needed. */
   dropped(needed: ReadonlySet<string>): readonly string[] {
-    const ids = [...this.#toldBytes.keys()].filter((id) => !needed.has(id))
-    for (const id of ids) this.#toldBytes.delete(id)
+    const ids = [...this.#sentBytes.keys()].filter((id) => !needed.has(id))
+    for (const id of ids) this.#sentBytes.delete(id)
     return ids
   }
 
@@ -25,12 +25,12 @@ export class PayloadFeed {
     let leftBytes = roomBytes
     for (const id of needed) {
       if (leftBytes <= 0) break
-      const toldBytes = this.#toldBytes.get(id) ?? 0
-      if (toldBytes === whole) continue
+      const sentBytes = this.#sentBytes.get(id) ?? 0
+      if (sentBytes === whole) continue
       const data = find(id)
-      const piece = data?.subarray(toldBytes, toldBytes + leftBytes)
-      const hasMore = data !== undefined && toldBytes + leftBytes < data.length
-      this.#toldBytes.set(id, hasMore ? toldBytes + leftBytes : whole)
+      const piece = data?.subarray(sentBytes, sentBytes + leftBytes)
+      const hasMore = data !== undefined && sentBytes + leftBytes < data.length
+      this.#sentBytes.set(id, hasMore ? sentBytes + leftBytes : whole)
       leftBytes -= piece?.length ?? 0
       pieces.push({ id, ...(piece && { data: piece }), ...(hasMore && { hasMore }) })
     }

@@ -2,7 +2,7 @@
 import { Allowance } from '../base/allowance.js'
 import type { Random } from '../base/random.js'
 
-export interface AdmissionOptions {
+export interface RegistrationLimitOptions {
   /** Sessions that may open at once after a pause. Default 500. */
   readonly burst?: number
   /** Sessions per second once the burst is used up. Default 200. */
@@ -27,7 +27,7 @@ export class RegistrationLimit {
   /** All tokens that become available before this time are promised to waiting workers. */
   #promisedMs = Number.NEGATIVE_INFINITY
 
-  constructor(random: Random, { burst = 500, perSecond = 200 }: AdmissionOptions = {}) {
+  constructor(random: Random, { burst = 500, perSecond = 200 }: RegistrationLimitOptions = {}) {
     this.#random = random
     this.#allowance = new Allowance(burst, perSecond)
     this.#msPerToken = 1_000 / perSecond

@@ -28,7 +28,7 @@ import { Contacts } from './contacts.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
-import { type AdmissionOptions, RegistrationLimit } from './registration-limit.js'
+import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -48,7 +48,7 @@ export interface DispatcherWorld {
   /** Resolves when a quorum has confirmed this leader after the call. If omitted, heartbeat replies carry no `ledAgoMs`. */
   readonly confirm?: (() => Promise<void>) | undefined
   /** The rate limit on worker registrations. */
-  readonly admission?: AdmissionOptions | undefined
+  readonly admission?: RegistrationLimitOptions | undefined
   /** Decrypts the secrets that tasks need. If omitted, no secret can be delivered. */
   readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
@@ -81,7 +81,7 @@ export class Term {
   readonly #watch: NodeWatch
   readonly #awake: AwakeTime
   readonly #contacts: Contacts
-  readonly #standing: LeaderConfirmation | undefined
+  readonly #confirmation: LeaderConfirmation | undefined
   readonly #ending = new AbortController()
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
@@ -92,7 +92,7 @@ export class Term {
     this.#admission = new RegistrationLimit(world.random, world.admission)
     this.#awake = new AwakeTime(world.clock)
     this.#contacts = new Contacts(this.#awake)
-    this.#standing = world.confirm && new LeaderConfirmation({ clock: world.clock, confirm: world.confirm })
+    this.#confirmation = world.confirm && new LeaderConfirmation({ clock: world.clock, confirm: world.confirm })
     this.#nodes = new StatusBatch({
       clock: world.clock,
       itemsMax: nodesPerProposal,
@@ -135,7 +135,7 @@ export class Term {
     })
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
-    this.#standing?.begin(this.#world.settings().heartbeatMs)
+    this.#confirmation?.begin(this.#world.settings().heartbeatMs)
     this.#following = this.#followRows()
   }
 
@@ -145,7 +145,7 @@ export class Term {
     for (const cleanup of this.#cleanups.splice(0)) cleanup()
     this.#watch.end()
     this.#awake.stop()
-    this.#standing?.end()
+    this.#confirmation?.end()
     for (const node of this.#streams.keys()) this.#wake(node)
     await Promise.all([this.#nodes.close(notLeading()), this.#tasks.close(notLeading()), this.#following])
   }
@@ -164,7 +164,7 @@ export class Term {
     // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
     this.#contacts.answer(node)
     // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
-    await this.#tasks.add(this.#newsOf(node, reports).news)
+    await this.#tasks.add(this.#updatesOf(node, reports).updates)
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
     this.#wake(node)
@@ -182,7 +182,7 @@ export class Term {
     this.#signOfLife(node, session, agoMs)
     this.#contacts.answer(node)
     const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
-    const ledAgoMs = this.#standing?.agoMs()
+    const ledAgoMs = this.#confirmation?.agoMs()
     return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }) }
   }
 
@@ -218,22 +218,22 @@ export class Term {
   async report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }> {
     // A node that has left may still report how its tasks ended. Such a report is not a sign of life.
     if (!this.#sessions.hasLeft(node, session)) this.#signOfLife(node, session)
-    const { news, forget } = this.#newsOf(node, reports)
-    await this.#tasks.add(news)
+    const { updates, forget } = this.#updatesOf(node, reports)
+    await this.#tasks.add(updates)
     return { forget }
   }
 
   /** Splits a worker's reports into updates to record and ids of tasks that the worker must forget. */
-  #newsOf(
+  #updatesOf(
     node: string,
     reports: readonly TaskReport[],
-  ): { readonly news: readonly (readonly [number, TaskObservation])[]; readonly forget: readonly string[] } {
+  ): { readonly updates: readonly (readonly [number, TaskObservation])[]; readonly forget: readonly string[] } {
     const view = this.#world.store.view()
     const forget: string[] = []
-    const news: [number, TaskObservation][] = []
+    const updates: [number, TaskObservation][] = []
     for (const { id, state, message, exitCode } of reports) {
       if (!workerStates.has(state)) {
-        throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `report of ${id}: a worker does not say ${state}`, {
+        throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `report of ${id}: a worker may not report the state ${state}`, {
           path: 'reports.state',
         })
       }
@@ -245,9 +245,9 @@ export class Term {
       }
       if (!canAdvance(task.observed, state)) continue
       const update = { task: task.handle, state, message: message.slice(0, messageLengthMax) }
-      news.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])
+      updates.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])
     }
-    return { news, forget }
+    return { updates, forget }
   }
 
   async leave(node: string, session: string): Promise<void> {

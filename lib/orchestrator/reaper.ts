@@ -11,7 +11,7 @@ import { fencedInMs, noSilence, type Silence } from './fencing.js'
 import { earlier, type PlanStep } from './plan.js'
 import { countsAsAttempt, unlessPutBack } from './restart.js'
 import { type Slot, slotsOf } from './slots.js'
-import { isOver, isWished } from './task-facts.js'
+import { isMeantToRun, isOver } from './task-facts.js'
 
 /** Tasks become orphaned when their node has been down this long. Source: SwarmKit's defaultNodeDownPeriod. */
 export const orphanAfterMs = 24 * 60 * 60_000
@@ -63,7 +63,7 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
   // Always keep the last attempt, because it determines what the slot needs next.
   const last = kept.at(-1)
-  const past = kept.filter((task) => task !== last && !isWished(task) && isOver(task)).reverse()
+  const past = kept.filter((task) => task !== last && !isMeantToRun(task) && isOver(task)).reverse()
   const ended = past.filter((task) => isTerminal(task.observed))
   let room = history - (last !== undefined && isTerminal(last.observed) ? 1 : 0)
   // While the slot waits for a node, keep one earlier task. It shows a rolling update that the slot is down rather than new.

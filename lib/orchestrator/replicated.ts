@@ -11,7 +11,7 @@ import { earlier, type PlanStep, TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import { keptOf } from './shrink.js'
 import { type Occupancy, occupancyOf, type Slot, slotsOf } from './slots.js'
-import { isAway, isWished } from './task-facts.js'
+import { isAway, isMeantToRun } from './task-facts.js'
 import { Freshness, nextReplacements, type Place } from './update.js'
 
 /** Tasks looked at between two steps while searching for tasks of removed services. */
@@ -71,7 +71,7 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
     const keeps = occupancy.state === 'filled' && !replaced.has(occupancy.task) ? occupancy.task : undefined
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
     for (const task of slot.tasks) {
-      if (task === keeps || !isWished(task)) continue
+      if (task === keeps || !isMeantToRun(task)) continue
       // The original task's node has returned. Remove the replacement, so that it does not appear in the slot's history.
       if (stays !== undefined && task.generation > stays.generation) changes.remove(task)
       else if (!(isAway(view, task) && mayComeBack(occupancy, task) && freshness.isCurrent(task))) changes.shutdown(task)

@@ -4,13 +4,13 @@ import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
 import type { View } from '../store/view.js'
 
 /** True if the desired state is `ready` or `running`. */
-export function isWished(task: Task): boolean {
+export function isMeantToRun(task: Task): boolean {
   return rank(task.desired) <= rank('running')
 }
 
 /** True if the task has ended, or was never placed and never will be. */
 export function isOver(task: Task): boolean {
-  return isTerminal(task.observed) || (task.node === undefined && !isWished(task))
+  return isTerminal(task.observed) || (task.node === undefined && !isMeantToRun(task))
 }
 
 /** True if the task ended without being shut down or displaced. */

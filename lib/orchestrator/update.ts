@@ -13,7 +13,7 @@ import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
 import { unlessPutBack } from './restart.js'
 import type { Occupancy, Slot } from './slots.js'
-import { endedByItself, isWished } from './task-facts.js'
+import { endedByItself, isMeantToRun } from './task-facts.js'
 
 /** A slot that lost its node and finds no other within this time no longer blocks updates. */
 export const searchMs = 30_000
@@ -110,7 +110,7 @@ export class Freshness {
   #tasksOn(node: string): number {
     let count = 0
     for (const task of this.#view.tasksOfNode(node)) {
-      if (task.service === this.#service.id && isWished(task) && !isTerminal(task.observed)) count++
+      if (task.service === this.#service.id && isMeantToRun(task) && !isTerminal(task.observed)) count++
     }
     return count
   }

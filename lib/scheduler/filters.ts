@@ -1,15 +1,15 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
 import type { Group } from './groups.js'
-import { type NodeTable, standing } from './node-table.js'
+import { type NodeTable, status } from './node-table.js'
 
 /** Codes for why a node takes no more tasks of a group. `none` means that the node has room. */
 export const refusal = {
-  none: standing.open,
-  down: standing.down,
-  unknown: standing.unknown,
-  drained: standing.drained,
-  paused: standing.paused,
-  degraded: standing.degraded,
+  none: status.open,
+  down: status.down,
+  unknown: status.unknown,
+  drained: status.drained,
+  paused: status.paused,
+  degraded: status.degraded,
   driver: 6,
   constraint: 7,
   cpu: 8,
@@ -36,14 +36,14 @@ export class Filters {
 
   /** Sets `table.room` to the number of tasks that each node can take, at most the group's size. Returns the sum. */
   fillRoom(): number {
-    const { standing: standings, freeCpuNanos, freeMemoryBytes, ofService, room } = this.#table
+    const { status: statuses, freeCpuNanos, freeMemoryBytes, ofService, room } = this.#table
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
     const size = this.#group.tasks.length
     let sum = 0
     for (let row = 0; row < room.length; row++) {
       room[row] = 0
-      if (standings[row] !== standing.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
+      if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
       let most = size
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
@@ -61,7 +61,7 @@ export class Filters {
     const table = this.#table
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
-    if (table.standing[row] !== standing.open) return table.standing[row]!
+    if (table.status[row] !== status.open) return table.status[row]!
     if (this.#drivers[row] === 0) return refusal.driver
     if (this.#constraints[row] !== 0) return refusal.constraint
     if (this.#releases[row] === 0) return refusal.release

@@ -21,7 +21,7 @@ export function groupKeyOf(task: Pick<Task, 'service' | 'specVersion'>): string 
 
 /** Includes tasks with desired state `ready`, so that they can prepare while their predecessors stop. */
 export function awaitsPlacement(task: Task): boolean {
-  return task.observed === 'pending' && task.node === undefined && isWished(task)
+  return task.observed === 'pending' && task.node === undefined && isMeantToRun(task)
 }
 
 /** A task holds its reservation until it has ended, whatever its desired state. */
@@ -31,7 +31,7 @@ export function holdsResources(task: Task): boolean {
 
 /** A stopping task does not count for spreading or `maxPerNode`. Otherwise its replacement could never use the same node. */
 export function countsForSpread(task: Task): boolean {
-  return holdsResources(task) && isWished(task)
+  return holdsResources(task) && isMeantToRun(task)
 }
 
 /**
@@ -61,7 +61,7 @@ export function nodeIsLost(view: View, task: Task): boolean {
   return node === undefined || node.state === 'down' || node.availability === 'drain'
 }
 
-function isWished(task: Task): boolean {
+function isMeantToRun(task: Task): boolean {
   return rank(task.desired) <= rank('running')
 }
 

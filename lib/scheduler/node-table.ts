@@ -10,14 +10,14 @@ import type { View } from '../store/view.js'
 import { countsForSpread, holdsResources } from './groups.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */
-export const standing = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
+export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
 
 /** Row i of every column is `nodes[i]`; rows are in the order of node ids. Amounts are whole numbers, so sums are exact. */
 export class NodeTable {
   readonly nodes: readonly Node[]
   /** Every row number, ascending. */
   readonly rows: Int32Array
-  readonly standing: Uint8Array
+  readonly status: Uint8Array
   readonly freeCpuNanos: Float64Array
   readonly freeMemoryBytes: Float64Array
   /** Tasks of all services that count for spreading. */
@@ -43,7 +43,7 @@ export class NodeTable {
     this.nodes = [...view.nodes()]
     const rows = this.nodes.length
     this.rows = Int32Array.from(this.nodes.keys())
-    this.standing = new Uint8Array(rows)
+    this.status = new Uint8Array(rows)
     this.freeCpuNanos = new Float64Array(rows)
     this.freeMemoryBytes = new Float64Array(rows)
     this.total = new Int32Array(rows)
@@ -53,7 +53,7 @@ export class NodeTable {
     this.given = new Int32Array(rows)
     for (const [row, node] of this.nodes.entries()) {
       this.#rows.set(node.id, row)
-      this.standing[row] = standingOf(node)
+      this.status[row] = statusOf(node)
       this.freeCpuNanos[row] = node.description?.resources.cpuNanos ?? 0
       this.freeMemoryBytes[row] = node.description?.resources.memoryBytes ?? 0
     }
@@ -73,7 +73,7 @@ export class NodeTable {
 
   /** Tasks on a node that is down do not count for spreading. They are replaced even though the node may return. */
   isDown(row: number): boolean {
-    return this.standing[row] === standing.down
+    return this.status[row] === status.down
   }
 
   /** Gives `count` tasks of the group to a node. */
@@ -145,10 +145,10 @@ export class NodeTable {
   }
 }
 
-function standingOf(node: Node): number {
-  if (node.state === 'down') return standing.down
-  if (node.availability === 'drain') return standing.drained
-  if (node.availability === 'pause') return standing.paused
-  if (node.state === 'degraded') return standing.degraded
-  return node.state === 'unknown' ? standing.unknown : standing.open
+function statusOf(node: Node): number {
+  if (node.state === 'down') return status.down
+  if (node.availability === 'drain') return status.drained
+  if (node.availability === 'pause') return status.paused
+  if (node.state === 'degraded') return status.degraded
+  return node.state === 'unknown' ? status.unknown : status.open
 }

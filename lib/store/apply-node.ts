@@ -140,14 +140,14 @@ export function updateNode(draft: Draft, op: OpOf<'node.update'>): void {
     })
   }
   if (op.name !== undefined && op.name !== was.name) refuseAmbiguous(draft, was.id, op.name)
-  const wished = {
+  const desired = {
     name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
     ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
     labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
   }
   // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
   const version = op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
-  const record: Node = { ...was, ...wished, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
+  const record: Node = { ...was, ...desired, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
   writeWithinBound(draft, record)
 }
 

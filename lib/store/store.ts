@@ -61,7 +61,7 @@ export class Store implements AsyncDisposable {
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   /** Changes that have been applied but not yet sent to watchers. */
-  #untold: Change[] = []
+  #unpublished: Change[] = []
 
   /**
    * Opens an empty store: raft restores its snapshot and applies its entries.
@@ -115,17 +115,17 @@ export class Store implements AsyncDisposable {
       return command
     }
     const { outcome, changes } = applyCommand(tables, command, index)
-    for (const change of changes) this.#untold.push(change)
+    for (const change of changes) this.#unpublished.push(change)
     return outcome
   }
 
   /** Notifies watchers. Raft calls this when all entries up to `index` are applied, including raft's internal entries. */
   applied(index: number): void {
     this.#tables.version = Math.max(this.#tables.version, index)
-    const changes = this.#untold
-    this.#untold = []
+    const changes = this.#unpublished
+    this.#unpublished = []
     this.#note?.reached(this.#tables.version)
-    this.#tell(changes)
+    this.#publish(changes)
   }
 
   /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
@@ -145,7 +145,7 @@ export class Store implements AsyncDisposable {
     }
     tables.version = index
     this.#tables = tables
-    this.#untold = []
+    this.#unpublished = []
     this.#note?.reached(index)
     this.#watchers.reset(index)
     for (const listener of this.#listeners) listener([], index)
@@ -221,7 +221,7 @@ export class Store implements AsyncDisposable {
     return this.close()
   }
 
-  #tell(changes: readonly Change[]): void {
+  #publish(changes: readonly Change[]): void {
     const { version } = this.#tables
     this.#watchers.publish(changes, version)
     if (changes.length === 0) return

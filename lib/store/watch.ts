@@ -46,10 +46,10 @@ export class Watchers {
     return this.#version
   }
 
-  /** `untold` must hold all changes of each command in it, in the same order on every replica. */
-  publish(untold: readonly Change[], version: number): void {
+  /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
+  publish(unpublished: readonly Change[], version: number): void {
     this.#version = version
-    const changes = withPlaces(untold)
+    const changes = withPlaces(unpublished)
     for (const change of changes) {
       this.#retained.push(change)
       this.#retainedBytes += valueBytes(change)
