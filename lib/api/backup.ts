@@ -1,4 +1,5 @@
-import { isOneOf, isSkeinError, SkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { isDisconnect } from '../base/retry.js'
 import { keyFromPassphrase } from '../security/index.js'
 import { refuseUnknown } from './call-options.js'
 import type { ControlCaller } from './control.js'
@@ -22,7 +23,7 @@ export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGen
       break
     } catch (error) {
       // Another manager's backup is another file: what has begun cannot go on with it.
-      const mayGoOn = !isBegun && tries < triesMax && isOneOf(error, ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_STOPPED'])
+      const mayGoOn = !isBegun && tries < triesMax && isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
       if (!mayGoOn) throw isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? ofOlderRelease(error) : error
     }
   }

@@ -1,6 +1,7 @@
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
+import { retry } from '../base/retry.js'
 import type { LogOptions } from '../drivers/driver.js'
 import { checkPayload, type PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
@@ -88,15 +89,14 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     update: (ref, change, o) =>
       changed(o, async () => {
         headOf('services.update', o, waiting.own)
-        for (let tries = 1; ; tries++) {
+        const attempt = async (): Promise<Service> => {
           const { spec, version, id } = await services.get(ref, withoutRequestId(o))
-          try {
-            // A fresh request id per try: each is another write.
-            return await call('services.replace', { ref: id, spec: change(spec) as ServiceSpec, version }, withoutRequestId(o))
-          } catch (error) {
-            if (tries === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
-          }
+          // Each attempt is a different write, so it gets a fresh request id.
+          return await call('services.replace', { ref: id, spec: change(spec) as ServiceSpec, version }, withoutRequestId(o))
         }
+        return await retry(attempt, (error, retries) => {
+          if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+        })
       }),
     converge(ref, o = {}) {
       refuseUnknown('services.converge', o, followOptions, sharedOptions)

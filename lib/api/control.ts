@@ -3,7 +3,7 @@
  * the peer's own `Cluster` object, the client over a link and the manager that carries them out.
  */
 import * as v from 'valibot'
-import { type ErrorCode, SkeinError } from '../base/errors.js'
+import { SkeinError } from '../base/errors.js'
 import type { NodeRole } from '../model/node.js'
 import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
@@ -161,9 +161,6 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
 export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
   [...readVerbs].filter((verb) => verb !== 'kv.get' && verb !== 'kv.list'),
 )
-
-/** Refusals of one try, made before anything was written: they say nothing of an earlier try of the same call. */
-export const refusedUntried = ['ERR_SKEIN_NO_QUORUM', 'ERR_SKEIN_BUSY'] as const satisfies readonly ErrorCode[]
 
 /** What a write ends with when nobody can say any more whether it was done. */
 export function unknownOutcome(

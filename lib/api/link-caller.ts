@@ -1,11 +1,12 @@
 import { backoffMs } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
-import { isOneOf, isSkeinError, SkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
+import { isDisconnect, retry, retryClassOf } from '../base/retry.js'
 import type { Link } from '../overlay/transport/index.js'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, LogRequest, StreamVerb, Verb } from './control.js'
-import { readVerbs, refusedUntried, unknownOutcome } from './control.js'
+import { readVerbs, unknownOutcome } from './control.js'
 import { LogPosition } from './log-position.js'
 import type { LogLine } from './types.js'
 
@@ -60,41 +61,41 @@ export class LinkCaller implements ControlCaller {
     const endMs = beginMs + head.deadlineMs
     const writes = !readVerbs.has(verb)
     let lost: unknown
-    for (let attempt = 0; ; attempt++) {
-      let link: Link | undefined
+    let link: Link | undefined
+    const attempt = async (): Promise<ControlVerbs[V][1]> => {
+      link = undefined
       const leftMs = Math.max(1, endMs - clock.now())
-      try {
-        link = await choice.link(leftMs, head.signal)
-        const { requestId, by } = head
-        const envelope = { params, requestId, deadlineMs: leftMs, forwarded: false, ...(by !== undefined && { by }) }
-        // A little longer than the manager's own bound, so that its reason arrives rather than our silence.
-        const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
-        return (await this.#ask(link, verb, envelope, o)) as ControlVerbs[V][1]
-      } catch (error) {
-        const misleading = this.#isMisled(error) ? link : undefined
-        // It was a manager when it was dialled, and is demoted: the next link is to another.
-        misleading?.close('it manages no more')
-        const isPassing =
-          misleading !== undefined ||
-          isLost(error) ||
-          isTooEarly(error) ||
-          (link && (await this.#mayFindLeader(link, error, beginMs, head)))
-        if (!isPassing) {
-          if (!writes) throw error
-          // A manager that fell silent may have done it.
-          if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
-          // So may the one before, whatever kept this try from being made.
-          throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || saysNothing(error))
-            ? unknownOutcome(verb, head.requestId, lost)
-            : error
-        }
-        if (link !== undefined && isLost(error)) lost = error
-        const waitMs = backoffMs(attempt, { firstMs: 50, maxMs: 500 }, random)
-        const isLast = stopping.aborted || clock.now() + waitMs >= endMs
-        if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error
-        await pause(clock, waitMs, head.signal)
-      }
+      link = await choice.link(leftMs, head.signal)
+      const { requestId, by } = head
+      const envelope = { params, requestId, deadlineMs: leftMs, forwarded: false, ...(by !== undefined && { by }) }
+      // A little longer than the manager's own bound, so that its reason arrives rather than our silence.
+      const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
+      return (await this.#ask(link, verb, envelope, o)) as ControlVerbs[V][1]
     }
+    return await retry(attempt, async (error, retries) => {
+      const misleading = this.#isMisled(error) ? link : undefined
+      // It was a manager when it was dialled, and is demoted: the next link is to another.
+      misleading?.close('it manages no more')
+      const mayRetry =
+        misleading !== undefined ||
+        isDisconnect(error) ||
+        isTooEarly(error) ||
+        (link && (await this.#mayFindLeader(link, error, beginMs, head)))
+      if (!mayRetry) {
+        if (!writes) throw error
+        // A manager that fell silent may have done it.
+        if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
+        // So may the one before, whatever kept this try from being made.
+        throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
+          ? unknownOutcome(verb, head.requestId, lost)
+          : error
+      }
+      if (link !== undefined && isDisconnect(error)) lost = error
+      const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
+      const isLast = stopping.aborted || clock.now() + waitMs >= endMs
+      if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error
+      await pause(clock, waitMs, head.signal)
+    })
   }
 
   #isMisled(error: unknown): boolean {
@@ -170,7 +171,7 @@ export class LinkCaller implements ControlCaller {
       } catch (error) {
         if (signal?.aborted || (goesOn && this.#world.stopping.aborted)) return
         // It goes on where it was, with another manager. Logs that are not followed are one answer: half of it is none.
-        if (!goesOn || !(isLost(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
+        if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
         // It is there, and yet the watch ended: it knows no leader, and what it tells may be old.
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
         await pause(this.#world.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#world.random), signal)
@@ -179,17 +180,12 @@ export class LinkCaller implements ControlCaller {
   }
 }
 
-/** The link broke or nobody answered: nothing was said about the call itself. */
-function isLost(error: unknown): boolean {
-  return isOneOf(error, ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_STOPPED'])
-}
-
 /** This peer is about to show another certificate, and until then it may call nothing: a moment later it may. */
 function isTooEarly(error: unknown): boolean {
   return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && ['returning', 'demoted'].includes(error.detail.role)
 }
 
 /** What a manager refuses now, and one that is not reached, may have been done for an earlier try whose answer was lost. */
-export function saysNothing(error: unknown): boolean {
-  return isLost(error) || isTooEarly(error) || isOneOf(error, refusedUntried)
+export function isInconclusive(error: unknown): boolean {
+  return isDisconnect(error) || isTooEarly(error) || retryClassOf(error) === 'refused'
 }

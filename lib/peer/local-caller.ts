@@ -1,6 +1,6 @@
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../api/control.js'
 import { readVerbs, unknownOutcome } from '../api/control.js'
-import { saysNothing } from '../api/link-caller.js'
+import { isInconclusive } from '../api/link-caller.js'
 import { LogPosition } from '../api/log-position.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
@@ -66,7 +66,7 @@ export class OwnCaller implements ControlCaller {
       try {
         return await relay.call(verb, params, { ...head, deadlineMs: endMs - clock.now() })
       } catch (later) {
-        throw failure !== undefined && saysNothing(later) ? failure : later
+        throw failure !== undefined && isInconclusive(later) ? failure : later
       }
     }
   }
@@ -91,8 +91,8 @@ export class OwnCaller implements ControlCaller {
         for await (const line of source.stream('logs', position.request(), signal)) if (position.isNew(line)) yield line
         return
       } catch (error) {
-        const isPassing = saysNothing(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
-        if (!params.follow || !isPassing || stopping.aborted || signal?.aborted) throw error
+        const mayRetry = isInconclusive(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
+        if (!params.follow || !mayRetry || stopping.aborted || signal?.aborted) throw error
         await pause(clock, againMs, signal)
       }
     }

@@ -1,10 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
-import { maybeStaleVerbs, readVerbs, refusedUntried, unknownOutcome } from '../../api/control.js'
+import { maybeStaleVerbs, readVerbs, unknownOutcome } from '../../api/control.js'
 import type { CertificateAuthority, Change, Endpoint, Kind, List, LogLine, Status, Why } from '../../api/types.js'
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
-import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { retry, retryClassOf } from '../../base/retry.js'
 import type { Op } from '../../model/command.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
@@ -91,10 +92,8 @@ type VerbTable = { readonly [V in Verb]: (params: ControlVerbs[V][0], head: Call
 /** Between two tries of a call whose leader just went away. */
 const retryMs = 100
 
-/** Errors that say "ask again, perhaps elsewhere": nothing happened. */
-const passing = ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED'] as const
-/** The write may have happened; repeating it under its request id is safe. */
-const unknown = ['ERR_SKEIN_OUTCOME_UNKNOWN', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
+/** Ends an attempt for which no leader is known. Callers never see this error. */
+const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { leader: undefined })
 
 /**
  * ControlApi carried out: on the leader against the store, elsewhere by asking the leader. Reads without a quorum answer from this
@@ -116,37 +115,50 @@ export class ControlServer implements ControlCaller {
   async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     if (verb === 'status') return this.#world.status() as ControlVerbs[V][1]
     if (wantsStale(params) && !this.#world.isStopped()) return this.#stale(verb, params)
-    const { clock } = this.#world
+    try {
+      return await this.#callLeader(verb, params, head)
+    } catch (error) {
+      if (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && maybeStaleVerbs.has(verb)) return this.#stale(verb, params)
+      throw error
+    }
+  }
+
+  /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
+  #callLeader<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+    const { clock, leaderWaitMs } = this.#world
     const endMs = clock.now() + head.deadlineMs
-    let giveUpMs = Math.min(endMs, clock.now() + this.#world.leaderWaitMs)
+    let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
     let lastError: unknown
-    for (;;) {
+    const checkActive = (): void => {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
       if (this.#world.isStopped()) throw this.#stopped(verb, lastError)
-      const leader = this.#world.leaderNode()
-      try {
-        if (this.#world.leading())
-          return await this.carryOut(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
-        if (leader !== undefined && leader !== this.#world.status().node) {
-          return await this.#ask(leader, verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
-        }
-      } catch (error) {
-        if (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && maybeStaleVerbs.has(verb)) return this.#stale(verb, params)
-        // Once the outcome is open, a later clean refusal does not close it.
-        if (isOpen(verb, lastError) && isOneOf(error, refusedUntried)) throw outcomeUnknown(verb, head, lastError)
-        if (!isOneOf(error, passing) && !isOneOf(error, unknown)) throw error
-        if (!isOneOf(lastError, unknown)) lastError = error
-        // It led until now, however long it took: the wait for the next one begins.
-        if (isOneOf(error, unknown)) giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + this.#world.leaderWaitMs))
-      }
-      if (clock.now() >= giveUpMs) break
-      await this.#world.leaderNews(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
-      // A leader that is there but slow may use the caller's whole deadline; only having none ends early.
-      if (this.#world.leading()) giveUpMs = endMs
     }
-    if (maybeStaleVerbs.has(verb)) return this.#stale(verb, params)
-    if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
-    throw withoutLeader(verb, this.#world.status().quorum, lastError)
+    const attempt = () => this.#route(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+    checkActive()
+    return retry(attempt, async (error) => {
+      const kind = retryClassOf(error)
+      // If an earlier attempt may have been executed, a later refusal does not settle the outcome.
+      if (kind === 'refused' && isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
+      if (kind === 'refused' || kind === undefined) throw error
+      if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
+      // There was a leader until now, so the wait for the next leader starts here.
+      if (kind === 'unknown') giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + leaderWaitMs))
+      if (clock.now() >= giveUpMs) {
+        if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
+        throw withoutLeader(verb, this.#world.status().quorum, lastError)
+      }
+      await this.#world.leaderNews(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
+      // A slow leader may use the caller's whole deadline. The call ends early only if there is no leader.
+      if (this.#world.leading()) giveUpMs = endMs
+      checkActive()
+    })
+  }
+
+  #route<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+    if (this.#world.leading()) return this.carryOut(verb, params, head)
+    const leader = this.#world.leaderNode()
+    if (leader === undefined || leader === this.#world.status().node) throw noLeader
+    return this.#ask(leader, verb, params, head)
   }
 
   /** Another manager can be asked, under the same request id where the outcome is open. */
@@ -412,7 +424,7 @@ function wantsStale(params: object): boolean {
 
 /** A try ended so that the write may have happened. Of a read nothing stays open. */
 function isOpen(verb: Verb, lastError: unknown): boolean {
-  return !readVerbs.has(verb) && isOneOf(lastError, unknown)
+  return !readVerbs.has(verb) && retryClassOf(lastError) === 'unknown'
 }
 
 function outcomeUnknown(verb: Verb, { requestId }: CallHead, cause: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import { retryClassOf } from '../../base/retry.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
 import { Seeds } from './seeds.js'
 
@@ -33,19 +34,6 @@ const [dialMinMs, dialMaxMs] = [1_000, 5_000]
 /** Between two addresses, and between two rounds. */
 const betweenMs = { firstMs: 50, maxMs: 1_000 } as const
 
-/** Errors that may pass: nobody there yet, an election under way, a leader just gone. */
-const passing = [
-  'ERR_SKEIN_UNREACHABLE',
-  'ERR_SKEIN_LINK_LOST',
-  'ERR_SKEIN_NOT_LEADER',
-  'ERR_SKEIN_STOPPED',
-  'ERR_SKEIN_TIMEOUT',
-  'ERR_SKEIN_OUTCOME_UNKNOWN',
-  'ERR_SKEIN_NO_QUORUM',
-  'ERR_SKEIN_BUSY',
-  'ERR_SKEIN_PRECONDITION',
-] as const
-
 /** Whether it says no more than that one of the addresses is another's now. */
 export function isOfSomebodyElse(error: unknown): boolean {
   return isOneOf(error, somebodyElse)
@@ -60,8 +48,9 @@ function isOwnRefusal(node: string | undefined, error: unknown): boolean {
   return node !== undefined && isSkeinError(error, 'ERR_SKEIN_REMOVED') && !isRefusalOf(node, error)
 }
 
+/** True for a transient error. Here that includes a failed precondition, such as a cluster that is still being founded. */
 export function mayPass(error: unknown): boolean {
-  return isOneOf(error, passing)
+  return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
 }
 
 /** Errors of a dial that say nothing of the other addresses: one was given to another machine since, or is a stranger's who says what he likes. */

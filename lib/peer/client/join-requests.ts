@@ -10,6 +10,7 @@ import {
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
+import { retry } from '../../base/retry.js'
 import { heldName } from '../../model/node.js'
 import type { Link } from '../../overlay/transport/index.js'
 import { checkNew, digestOf, type KeyPair, type OwnCertificate, provePossession, readCertificate } from '../../security/index.js'
@@ -74,17 +75,17 @@ async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt)
       throw isHeld(error, 'alive') && clock.now() - beganMs >= heldNameMs ? taken(error, request.name) : error
     }
   }
-  for (;;) {
+  let endMs = beganMs
+  const attempt = (): Promise<JoinAnswer> => {
     const timeoutMs = silence === undefined ? joinTimeoutMs : Math.min(joinTimeoutMs, beganMs + silentNameMs - clock.now())
-    const endMs = clock.now() + timeoutMs
-    try {
-      return await askManagers({ ...options, what: 'join', timeoutMs }, ask)
-    } catch (error) {
-      const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
-      if (silence === undefined || !isOver) throw error // aborted, or refused for good
-      if (clock.now() - beganMs >= silentNameMs) throw taken(silence, request.name)
-    }
+    endMs = clock.now() + timeoutMs
+    return askManagers({ ...options, what: 'join', timeoutMs }, ask)
   }
+  return await retry(attempt, (error) => {
+    const isOver = clock.now() >= endMs && (mayPass(error) || isOfSomebodyElse(error))
+    if (silence === undefined || !isOver) throw error // aborted, or permanently refused
+    if (clock.now() - beganMs >= silentNameMs) throw taken(silence, request.name)
+  })
 }
 
 function isHeld(error: unknown, how: keyof typeof heldName): error is SkeinError<'ERR_SKEIN_PRECONDITION'> {

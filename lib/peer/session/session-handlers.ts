@@ -2,6 +2,7 @@
  * What a peer answers to workers' sessions. Any manager holds a worker's session: the leader itself, the others by passing each call on
  * to the leader over the managers' mesh, so that a worker whose manager is lost goes on over a link it has already.
  */
+
 import * as v from 'valibot'
 import {
   type Assignments,
@@ -13,7 +14,8 @@ import {
   type TaskReport,
 } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
-import { isOneOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isDisconnect } from '../../base/retry.js'
 import type { Manager } from '../../manager/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { read } from '../rpc/read-parameters.js'
@@ -138,10 +140,8 @@ async function* relayed(stream: AsyncIterable<unknown>): AsyncGenerator<unknown,
   }
 }
 
-const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_TIMEOUT'] as const
-
 function lostLeader(error: unknown): unknown {
-  if (!isOneOf(error, lost)) return error
+  if (!isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return error
   return new SkeinError('ERR_SKEIN_NOT_LEADER', 'the leader is gone; ask again', { leader: undefined }, { cause: error })
 }
 
