@@ -4,7 +4,8 @@
  * May import: everything below it except drivers. Must never know: how the process started, how tasks run.
  * @module
  */
-export { ControlServer, type ControlWorld } from './control/control-server.js'
+export { ControlServer } from './control/control-server.js'
+export type { ControlWorld } from './control/world.js'
 export { certificateFacts } from './joining/join-server.js'
 export { Manager } from './manager.js'
 export type { Founding, ManagerOptions } from './options.js'

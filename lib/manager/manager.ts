@@ -3,33 +3,27 @@ import type { Status, Why } from '../api/types.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
-import { releaseLevel } from '../base/version.js'
 import { Dispatcher } from '../dispatcher/index.js'
-import { type ClusterSettings, defaultClusterSettings, isRefused } from '../model/cluster.js'
-import { levelOf, refuseOldManager } from '../model/level.js'
+import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.js'
+import { levelOf } from '../model/level.js'
 import type { NodeRole } from '../model/node.js'
 import { isTerminal, type Task as TaskRecord } from '../model/task.js'
 import { isCurrent, Reconciler, slotEnd } from '../orchestrator/index.js'
 import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
-import {
-  digestOf,
-  formatJoinString,
-  type Identity,
-  issuingRoot,
-  openSecret,
-  outdatedClient,
-  sealSecret,
-  tokenSecret,
-} from '../security/index.js'
+import { type Identity, openSecret, sealSecret } from '../security/index.js'
 import type { Store } from '../store/index.js'
-import { ControlServer, type ControlWorld } from './control/control-server.js'
+import { ControlServer } from './control/control-server.js'
+import type { ControlWorld } from './control/world.js'
 import { EphemeralKeeper } from './duties/ephemeral-keeper.js'
 import { KeyringKeeper } from './duties/keyring-keeper.js'
 import { type Duty, Leadership } from './duties/leadership.js'
 import { LevelKeeper } from './duties/level-keeper.js'
 import { RootKeeper } from './duties/root-keeper.js'
-import { certificateFacts, JoinServer } from './joining/join-server.js'
+import { admit, isOnRecord } from './joining/admit.js'
+import { foundingOps } from './joining/founding-ops.js'
+import { joinStringFor } from './joining/invite.js'
+import { JoinServer } from './joining/join-server.js'
 import { type DepartureWorld, handOver, leaveForGood } from './members/departure.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
@@ -67,7 +61,7 @@ export class Manager {
   #reconciler: Reconciler | undefined
   /** Ends when this manager's leadership does; what hangs on it (local sessions) then looks for the next leader. */
   #term = new AbortController()
-  #news: Deferred<void> = deferred()
+  #changed: Deferred<void> = deferred()
   #leaderlessSinceMs: number | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
   #isStopped = false
@@ -87,7 +81,7 @@ export class Manager {
     this.#leadership = new Leadership(
       (term) => this.#duties(term),
       (error) => options.logger.error({ error: messageOf(error) }, 'a duty failed'),
-      (term) => this.#tellLeader(options.node, term),
+      (term) => this.#notifyLeader(options.node, term),
     )
     const { node, clock, pool, managers: known } = options
     this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known })
@@ -125,8 +119,8 @@ export class Manager {
       }),
       this.raft.observe((event) => {
         if (event.type === 'role') this.#roleChanged(event.role, event.term)
-        if (event.type === 'role' && event.role !== 'leader') this.#tellLeader(this.leaderNode(), event.term)
-        this.#tellNews()
+        if (event.type === 'role' && event.role !== 'leader') this.#notifyLeader(this.leaderNode(), event.term)
+        this.#notifyChange()
       }),
       this.#o.pool.observe((event) => {
         if (event.type === 'up') {
@@ -140,7 +134,7 @@ export class Manager {
           if (raftId !== undefined) this.raft.reportUnreachable(raftId, event.evidence === 'refused' ? 'dead' : 'lost')
           this.#dispatcher?.linkDown(event.node, event.evidence)
         }
-        this.#tellNews()
+        this.#notifyChange()
       }),
     )
     for (const part of [this.raft.ended, this.store.ended]) {
@@ -183,7 +177,7 @@ export class Manager {
     const wasLeading = this.#leadership.term !== undefined
     this.#endTerm()
     const ended = this.#leadership.stop()
-    if (wasLeading) this.#tellLeader(undefined, this.raft.status().term)
+    if (wasLeading) this.#notifyLeader(undefined, this.raft.status().term)
     await ended
   }
 
@@ -259,30 +253,12 @@ export class Manager {
 
   /** Whether this is the key of the node's latest certificate, or the one it asked for that with. */
   isOnRecord(node: string, key: string): boolean {
-    const { certificate } = this.store.view().node(node) ?? {}
-    return certificate !== undefined && (certificate.key === key || certificate.before === key)
+    return isOnRecord(this.store.view(), node, key)
   }
 
   /** Whether somebody who proved to be this may link here, with this agreed wire version. */
-  admit({ node, role, key }: Identity, version: number): SkeinError | undefined {
-    const view = this.store.view()
-    if (role === 'manager') {
-      const tooOld = refuseOldManager(view.cluster, version)
-      if (tooOld !== undefined) return tooOld
-    }
-    if (view.cluster !== undefined && isRefused(view.cluster, node)) {
-      const words = `node ${node} was removed from this cluster; join again with an empty directory`
-      return new SkeinError('ERR_SKEIN_REMOVED', words, { node })
-    }
-    if (role === 'worker' && view.node(node)?.role === 'manager' && !this.isOnRecord(node, key)) {
-      const words = `certificate (wrong-role): node ${node} is a manager, and this key is from before; start it again to show its own`
-      return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
-    }
-    // A retired root's key may be in wrong hands: of what it issued only the keys that are on record count.
-    if (role !== 'returning' || this.isOnRecord(node, key)) return undefined
-    if (node === '') return outdatedClient()
-    const words = 'certificate (retired-root): its root is retired; its key is not on record; join again with an empty directory'
-    return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'retired-root' })
+  admit(identity: Identity, version: number): SkeinError | undefined {
+    return admit(this.store.view(), identity, version)
   }
 
   /** Resolves when leadership, membership or links may have changed, or after `waitMs`. */
@@ -292,7 +268,7 @@ export class Manager {
     const onAbort = (): void => wait.resolve()
     signal?.addEventListener('abort', onAbort, { once: true })
     try {
-      await Promise.race([this.#news.promise, wait.promise])
+      await Promise.race([this.#changed.promise, wait.promise])
     } finally {
       cancel()
       signal?.removeEventListener('abort', onAbort)
@@ -408,20 +384,8 @@ export class Manager {
   /** Writes the first records of a new cluster, once. */
   async #found(): Promise<void> {
     if (this.#founding === undefined || this.store.view().cluster !== undefined) return
-    const { access, members } = this.#founding
     const { cluster } = this.#o
-    await this.store.submit(
-      [
-        { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
-        // Alone it knows what all managers understand.
-        ...(members.length === 1 ? [{ op: 'cluster.level', level: releaseLevel } as const] : []),
-        ...members.flatMap(({ certificate, ...member }) => [
-          { op: 'node.create', role: 'manager', ...member } as const,
-          { op: 'node.certify', id: member.id, ...certificateFacts(certificate, access) } as const,
-        ]),
-      ],
-      { by: 'leader', requestId: `found-${cluster}` },
-    )
+    await this.store.submit(foundingOps(cluster, this.#founding), { by: 'leader', requestId: `found-${cluster}` })
     this.#founding = undefined
   }
 
@@ -473,7 +437,7 @@ export class Manager {
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
       ...voters,
-      { name: 'news', start: () => this.#tellNews(), stop: async () => this.#tellNews() },
+      { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]
   }
 
@@ -502,15 +466,15 @@ export class Manager {
     return this.store.view().cluster?.settings ?? defaultClusterSettings
   }
 
-  #tellLeader(leader: string | undefined, term: number): void {
+  #notifyLeader(leader: string | undefined, term: number): void {
     for (const listener of this.#leaderListeners) listener(leader, term)
   }
 
-  #tellNews(): void {
+  #notifyChange(): void {
     this.#leaderlessSinceMs = this.leaderNode() === undefined ? (this.#leaderlessSinceMs ?? this.#o.clock.now()) : undefined
     this.#firstElection.look()
-    this.#news.resolve()
-    this.#news = deferred()
+    this.#changed.resolve()
+    this.#changed = deferred()
   }
 
   #departureWorld(): DepartureWorld {
@@ -593,18 +557,6 @@ export class Manager {
 
   /** The join string for the next machine, with every manager's address. */
   invite(role: NodeRole): string {
-    const cluster = this.store.view().cluster
-    if (cluster === undefined)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
-    const own = this.managers().filter(({ node }) => node === this.#o.node)
-    const others = this.managers().filter(({ node }) => node !== this.#o.node)
-    return formatJoinString({
-      token: {
-        role,
-        root: digestOf(issuingRoot(cluster.access).certificate),
-        secret: tokenSecret(cluster.access, { cluster: cluster.id, dataKey: this.#o.dataKey }, role),
-      },
-      addresses: [...own, ...others].map(({ address }) => address),
-    })
+    return joinStringFor(role, this.store.view(), this.managers(), this.#o)
   }
 }

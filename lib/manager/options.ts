@@ -10,7 +10,7 @@ import type { Access } from '../model/access.js'
 import type { Availability } from '../model/node.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Storage } from '../storage/index.js'
-import type { ControlWorld } from './control/control-server.js'
+import type { ControlWorld } from './control/world.js'
 
 /** The first records of a new cluster, written by its first leader. Everyone who founds it has the same. */
 export interface Founding {

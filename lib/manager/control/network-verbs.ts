@@ -1,26 +1,23 @@
 /** The verbs about networks. */
-import type { CallHead, ControlVerbs } from '../../api/control.js'
+
+import type { ControlVerbs } from '../../api/control.js'
 import type { Network } from '../../api/types.js'
 import { checkLabels } from '../../model/check-node.js'
-import type { Op } from '../../model/command.js'
 import { checkNetworkName } from '../../model/network.js'
 import { resolveNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present.js'
+import type { Handlers, Writer } from './writer.js'
 
-export interface NetworkVerbsWorld {
+export interface NetworkVerbsWorld extends Writer {
   view(): View
-  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
-  /** Does it, unless this request was carried out before. */
-  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
 }
 
 type NetworkVerb = Extract<keyof ControlVerbs, `networks.${string}`>
-type NetworkVerbs = { readonly [V in NetworkVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
 
-export function networkVerbs({ view, submit, once }: NetworkVerbsWorld): NetworkVerbs {
+export function networkVerbs({ view, submit, once }: NetworkVerbsWorld): Handlers<NetworkVerb> {
   const shown = (ref: string): Network => presentNetwork(view(), resolveNetwork(view(), ref))
   return {
     'networks.create': async ({ name, labels }, head) => {

@@ -1,20 +1,18 @@
 /** The verbs about nodes. */
-import type { CallHead, ControlVerbs } from '../../api/control.js'
+
+import type { ControlVerbs } from '../../api/control.js'
 import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
-import type { Op } from '../../model/command.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { resolveNode } from '../../store/index.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
 import { type Lights, presentNode } from './present.js'
+import type { Handlers, Writer } from './writer.js'
 
-export interface NodeVerbsWorld extends RetireWorld {
+export interface NodeVerbsWorld extends RetireWorld, Writer {
   readonly lights: Lights
-  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
-  /** Does it, unless this request was carried out before. */
-  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
@@ -25,9 +23,8 @@ export interface NodeVerbsWorld extends RetireWorld {
 const wholeLoadsMax = 5_000
 
 type NodeVerb = Extract<keyof ControlVerbs, `nodes.${string}`>
-type NodeVerbs = { readonly [V in NodeVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
 
-export function nodeVerbs(world: NodeVerbsWorld): NodeVerbs {
+export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
   const { clock, store, lights, submit, once } = world
   const view = () => store.view()
   const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), lights)

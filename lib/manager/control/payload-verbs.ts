@@ -2,10 +2,10 @@
  * The verbs about secrets and configs. A secret's value comes in once and is sealed before anything else hears of it; no verb ever
  * answers with one. A config lies open: who operates the cluster may read it.
  */
-import type { CallHead, ControlVerbs } from '../../api/control.js'
+
+import type { ControlVerbs } from '../../api/control.js'
 import type { Config, ConfigWithData, Secret } from '../../api/types.js'
 import { checkLabels } from '../../model/check-node.js'
-import type { Op } from '../../model/command.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
 import type { Secret as SecretRecord } from '../../model/secret.js'
@@ -13,20 +13,17 @@ import { resolveConfig, resolveSecret } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
+import type { Handlers, Writer } from './writer.js'
 
-export interface PayloadVerbsWorld {
+export interface PayloadVerbsWorld extends Writer {
   view(): View
-  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
-  /** Does it, unless this request was carried out before. */
-  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
   /** The value of a secret as only managers can read it. */
   seal(id: string, data: Uint8Array): Uint8Array
 }
 
 type PayloadVerb = Extract<keyof ControlVerbs, `secrets.${string}` | `configs.${string}`>
-type PayloadVerbs = { readonly [V in PayloadVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
 
-export function payloadVerbs({ view, submit, once, seal }: PayloadVerbsWorld): PayloadVerbs {
+export function payloadVerbs({ view, submit, once, seal }: PayloadVerbsWorld): Handlers<PayloadVerb> {
   const secretOf = (ref: string): SecretRecord => resolveSecret(view(), ref)
   const configOf = (ref: string): ConfigRecord => resolveConfig(view(), ref)
   const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })

@@ -1,4 +1,5 @@
 /** The verbs about services. */
+
 import { setImmediate } from 'node:timers/promises'
 import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Endpoint, List, Service } from '../../api/types.js'
@@ -12,20 +13,17 @@ import type { Store } from '../../store/store.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
+import type { Handlers, Writer } from './writer.js'
 
-export interface ServiceVerbsWorld {
+export interface ServiceVerbsWorld extends Writer {
   readonly store: Store
-  submit(ops: readonly Op[], head: CallHead): Promise<unknown>
-  /** Does it, unless this request was carried out before. */
-  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
   /** Where a service's tasks answer, by what their nodes say. */
   endpoints(service: string): readonly Endpoint[]
 }
 
 type ServiceVerb = Extract<keyof ControlVerbs, `services.${string}`>
-type ServiceVerbs = { readonly [V in ServiceVerb]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]> }
 
-export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWorld): ServiceVerbs {
+export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const shown = (ref: string): Service => presentService(view(), resolveService(view(), ref))

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { ControlVerbs } from '../../../lib/api/control.js'
-import { ControlServer, type ControlWorld } from '../../../lib/manager/control/control-server.js'
+import { ControlServer } from '../../../lib/manager/control/control-server.js'
+import type { ControlWorld } from '../../../lib/manager/control/world.js'
 import type { Op } from '../../../lib/model/command.js'
 import { nodesBytesMax, nodesMax } from '../../../lib/model/node.js'
 import type { Tables } from '../../../lib/store/index.js'

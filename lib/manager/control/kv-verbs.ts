@@ -1,0 +1,27 @@
+/** The verbs of the key-value store. */
+import type { Verb } from '../../api/control.js'
+import type { Op } from '../../model/command.js'
+import type { Store } from '../../store/store.js'
+import { pageOf, presentKey } from './present.js'
+import type { Handlers, Writer } from './writer.js'
+
+export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb, `kv.${string}`>> {
+  return {
+    'kv.get': async ({ key }) => {
+      const found = store.view().key(key)
+      return found === undefined ? null : presentKey(found)
+    },
+    'kv.put': async ({ key, value, ifVersion }, head) =>
+      await submit([{ op: 'kv.put', key, value, ...(ifVersion !== undefined && { ifVersion }) }], head),
+    'kv.delete': async ({ key, ifVersion }, head) => {
+      // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
+      const condition: readonly Op[] = ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
+      await submit([...condition, { op: 'kv.delete', key }], head)
+      return null
+    },
+    'kv.list': async ({ prefix, after }) => {
+      const { items, more } = pageOf(store.view().keys(prefix, after))
+      return { items: items.map(presentKey), version: store.view().version, stale: false, more }
+    },
+  }
+}

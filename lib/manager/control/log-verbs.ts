@@ -1,0 +1,34 @@
+/** The `logs` stream: finds the requested tasks and merges their output. */
+import type { ControlStreams } from '../../api/control.js'
+import type { LogLine } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
+import { resolveService, resolveTask } from '../../store/index.js'
+import { mergeLogs } from './logs.js'
+import type { ControlWorld } from './world.js'
+
+export async function* logs(
+  world: ControlWorld,
+  request: ControlStreams['logs'][0],
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine> {
+  const { store, agentLogs } = world
+  const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
+  yield* mergeLogs({ store, tasks: logTasks(world, request), open }, request, signal)
+}
+
+/** Looked up once: a service that is removed while somebody follows it has tasks that end, and then none. */
+function logTasks(world: ControlWorld, request: ControlStreams['logs'][0]): () => readonly TaskRecord[] {
+  const { store } = world
+  if (request.service !== undefined) {
+    const { id } = resolveService(store.view(), request.service)
+    return () => [...store.view().tasksOfService(id)]
+  }
+  if (request.task === undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
+  const { service, slot, handle } = resolveTask(store.view(), request.task)
+  // A name like web.1 follows the slot; an id is that one attempt.
+  const isAttempt = parseTaskId(request.task) !== undefined
+  return () =>
+    [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot))
+}

@@ -1,0 +1,83 @@
+/** The `watch` stream, which any manager serves from its own tables. */
+import type { ControlStreams } from '../../api/control.js'
+import type { Change, Kind } from '../../api/types.js'
+import { assert } from '../../base/assert.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Network as NetworkRecord } from '../../model/network.js'
+import type { Node as NodeRecord } from '../../model/node.js'
+import type { Service as ServiceRecord } from '../../model/service.js'
+import type { Task as TaskRecord } from '../../model/task.js'
+import type { StoreChange } from '../../store/changes.js'
+import type { KeyValue } from '../../store/view.js'
+import type { LeaderAbsence } from '../replica/leader-absence.js'
+import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask } from './present.js'
+import type { ControlWorld } from './world.js'
+
+export async function* watch(
+  world: ControlWorld,
+  { kinds, since }: ControlStreams['watch'][0],
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Change> {
+  const wanted: readonly Kind[] = kinds ?? ['service', 'task', 'node', 'network', 'kv']
+  const changes = world.store.watch({ kinds: wanted, ...(since !== undefined && { since }), ...(signal && { signal }) })
+  let isBegun = false
+  for await (const change of changes) {
+    // "Nothing new" is more than this manager can know without a leader. The first mark only says where the watch begins.
+    if (isBegun && change.type === 'mark' && world.leaderNode() === undefined) continue
+    isBegun = true
+    const shown = presentChange(world, change)
+    if (shown !== undefined) yield shown
+  }
+  // Its own end would look as if nothing could change any more.
+  if (signal?.aborted !== true)
+    throw new SkeinError('ERR_SKEIN_STOPPED', 'this manager stops, or is none any more; go on with another', { what: 'watch' })
+}
+
+export async function* watchWhileLed(
+  world: ControlWorld,
+  absence: LeaderAbsence,
+  params: ControlStreams['watch'][0],
+  signal: AbortSignal,
+): AsyncGenerator<Change> {
+  const leaderless = new AbortController()
+  const release = absence.observe(() => leaderless.abort())
+  // Not left to the reader: one that went away between two changes never comes back to here.
+  signal.addEventListener('abort', release, { once: true })
+  try {
+    yield* watch(world, params, AbortSignal.any([signal, leaderless.signal]))
+  } finally {
+    release()
+    signal.removeEventListener('abort', release)
+  }
+  if (signal.aborted) return
+  // A code after which callers have always gone on elsewhere.
+  const words = 'this manager has lost the leader, and what it tells may be old; go on with another'
+  throw new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
+}
+
+function presentChange(world: ControlWorld, change: StoreChange): Change | undefined {
+  if (change.type === 'mark' || change.type === 'resync') return change
+  if (change.kind === 'cluster') return undefined
+  const { kind, version } = change
+  const shown = (record: unknown) => presentRecord(world, kind, record, change.atMs ?? world.clock.wallMs())
+  const was = change.was === undefined ? undefined : shown(change.was)
+  if (change.type === 'set') return { type: 'set', kind, version, object: shown(change.object), was }
+  assert(was !== undefined, 'a removed record was there')
+  return { type: 'removed', kind, version, was }
+}
+
+function presentRecord(world: ControlWorld, kind: Kind, record: unknown, atMs: number) {
+  const view = world.store.view()
+  switch (kind) {
+    case 'service':
+      return presentService(view, record as ServiceRecord)
+    case 'task':
+      return presentTask(view, record as TaskRecord, world)
+    case 'node':
+      return presentNode(view, record as NodeRecord, world)
+    case 'network':
+      return presentNetwork(view, record as NetworkRecord)
+    case 'kv':
+      return presentKeyChange(record as KeyValue, atMs)
+  }
+}

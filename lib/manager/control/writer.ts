@@ -1,0 +1,36 @@
+/** Shared by the files of verbs: the type of their handlers, and write access to the store. */
+import type { CallHead, ControlVerbs, Verb } from '../../api/control.js'
+import type { Op } from '../../model/command.js'
+import { refusalOf } from '../../store/index.js'
+import type { Store } from '../../store/store.js'
+
+export type Handlers<Verbs extends Verb> = {
+  readonly [V in Verbs]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]>
+}
+
+export interface Writer {
+  /** Replicates the operations as one command and returns its version. */
+  submit(ops: readonly Op[], head: CallHead): Promise<number>
+  /** Runs `act` unless this request was already executed. A retried removal would otherwise fail to find its object. */
+  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
+}
+
+export function writerOf(store: Store): Writer {
+  return {
+    async submit(ops, head) {
+      const outcome = await store.submit(ops, {
+        requestId: head.requestId,
+        by: head.by ?? 'client',
+        deadlineMs: head.deadlineMs,
+        ...(head.signal && { signal: head.signal }),
+      })
+      return outcome.version
+    },
+    async once(head, act) {
+      const outcome = store.view().outcomeOf(head.requestId)
+      if (outcome?.ok === false) throw refusalOf(outcome)
+      if (outcome === undefined) await act()
+      return null
+    },
+  }
+}

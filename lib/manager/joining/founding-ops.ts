@@ -1,0 +1,18 @@
+/** The first command of a new cluster: it creates the cluster record and the founding managers. Pure. */
+import { releaseLevel } from '../../base/version.js'
+import { defaultClusterSettings } from '../../model/cluster.js'
+import type { Op } from '../../model/command.js'
+import type { Founding } from '../options.js'
+import { certificateFacts } from './join-server.js'
+
+export function foundingOps(cluster: string, { access, members }: Founding): readonly Op[] {
+  return [
+    { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
+    // Alone it knows what all managers understand.
+    ...(members.length === 1 ? [{ op: 'cluster.level', level: releaseLevel } as const] : []),
+    ...members.flatMap(({ certificate, ...member }) => [
+      { op: 'node.create', role: 'manager', ...member } as const,
+      { op: 'node.certify', id: member.id, ...certificateFacts(certificate, access) } as const,
+    ]),
+  ]
+}
