@@ -21,7 +21,7 @@ export interface SessionParts {
 const openTimeoutMs = 5_000
 const reportTimeoutMs = 10_000
 const beatTimeoutLeastMs = 1_000
-/** A manager's word is obeyed, but not into a tight loop. */
+/** Lower bound for the heartbeat period that a manager asks for. Prevents a tight loop. */
 const heartbeatLeastMs = 10
 
 /** Registers the node. @throws as SessionApi.open, ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED */
@@ -29,14 +29,14 @@ export async function openSession(parts: SessionParts, hello: SessionHello, sign
   const { api, clock, node, worker } = parts
   const sent = momentOf(clock)
   const opened = await within(clock, openTimeoutMs, api.open(node, hello), signal, 'session open')
-  // A majority recorded it after it was sent: nobody else led before.
+  // A majority committed the registration after it was sent, so this manager was still the leader at that time.
   worker.heard(sent, 0)
   return opened
 }
 
 /**
- * Lives through one open session: beats, makes assignments true, reports. Ends only by rejecting, with the first thing
- * that went wrong in any of the three; then all three have ended.
+ * Runs one open session: sends heartbeats, applies assignments and reports task states. Never resolves. Rejects with the first
+ * error of these three loops, after all three have ended.
  */
 export async function liveSession(parts: SessionParts, opened: SessionOpened, signal: AbortSignal): Promise<never> {
   const over = new AbortController()
@@ -81,7 +81,7 @@ async function report(
   )
 }
 
-/** A gap in the sequence opens the stream again, which begins with everything. */
+/** Applies assignments. After a gap in the sequence it reopens the stream, which starts with a complete assignment. */
 async function follow(parts: SessionParts, { session }: SessionOpened, signal: AbortSignal): Promise<never> {
   const { api, logger, node } = parts
   for (;;) {
@@ -99,7 +99,7 @@ async function follow(parts: SessionParts, { session }: SessionOpened, signal: A
   }
 }
 
-/** Returns at a gap. */
+/** Returns when the sequence has a gap. */
 async function followStream(parts: SessionParts, stream: AsyncIterable<Assignments>, signal: AbortSignal): Promise<void> {
   let last: number | undefined
   const iterator = stream[Symbol.asyncIterator]()
@@ -108,7 +108,7 @@ async function followStream(parts: SessionParts, stream: AsyncIterable<Assignmen
       const { done, value: message } = await abortable(iterator.next(), signal, 'assignments')
       if (done === true) throw new SkeinError('ERR_SKEIN_STOPPED', 'the manager ended the assignments', { what: 'assignments' })
       if (!follows(last, message)) {
-        // A stream that begins wrongly would only begin wrongly again.
+        // Reopening does not help if the very first message is wrong.
         if (last !== undefined) return
         throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'assignments: expected a complete message first', {
           path: 'assignments.type',

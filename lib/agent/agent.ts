@@ -19,7 +19,7 @@ import type { TaskWitness } from './task-witness.js'
 import { pauseOrThrow, within } from './waits.js'
 import { type Reserved, Worker } from './worker.js'
 
-/** The way to the leading manager. */
+/** A connection to the leader. */
 export interface AgentLink {
   readonly api: SessionApi
   /** Fires when the link or the leadership behind it is gone. */
@@ -29,49 +29,52 @@ export interface AgentLink {
 export interface AgentOptions {
   /** Node id. */
   readonly node: string
-  /** What the node says of itself; asked anew for each session. */
+  /** Describes this node. Called again for each session. */
   readonly description: () => Promise<NodeDescription>
-  /** host:port where this peer's links arrive; asked anew for each session. */
+  /** The host:port at which this peer accepts links. Called again for each session. */
   readonly address: () => string
-  /** The agent's own: closed when it stops. */
+  /** The agent owns the drivers and closes them when it stops. */
   readonly drivers: readonly RuntimeDriver[]
-  /** The agent's own: closed when it stops. Keys begin with 'agent'. */
+  /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. */
   readonly storage: Storage
   readonly clock: Clock
   readonly random: Random
   readonly logger?: Logger
-  /** Finds a way to the leading manager; called again whenever the last one is gone. */
+  /** Connects to the leader. Called again whenever the last connection is lost. */
   readonly connect: (signal: AbortSignal) => Promise<AgentLink>
-  /** Keeps the latest report of each task for others to read, besides what is told to the leader. */
+  /** Receives the latest report of each task for other readers than the leader. */
   readonly rows?: ReportSink
-  /** Is told of every task here as it goes. */
+  /** Is notified of every change to a task on this node. */
   readonly witness?: TaskWitness
-  /** Where managers can be reached, whenever the leader says so. */
+  /** Called whenever the leader sends the addresses of the managers. */
   readonly onManagers?: (managers: readonly ManagerAddress[]) => void
 }
 
 export interface AgentStopOptions {
-  /** `stop-tasks` (default): every task is stopped within its grace and told to the manager. `leave-tasks`: they are left to their drivers. */
+  /**
+   * `stop-tasks` (default) stops every task within its grace period and reports it to the manager.
+   * `leave-tasks` leaves the tasks running in their drivers.
+   */
   readonly drain?: 'stop-tasks' | 'leave-tasks'
-  /** Aborts once nobody is left who could record a goodbye: then no answer is waited for. */
+  /** Aborts when too few managers remain to record the leave request. The agent then stops waiting for an answer. */
   readonly unheard?: AbortSignal
 }
 
-/** Delay before the next try, drawn from [b/2, b), b doubling from firstMs to maxMs; begins anew with each session that opened. */
+/** The reconnect delay is drawn from [b/2, b), where b doubles from firstMs to maxMs. An opened session resets b. */
 const reconnect = { firstMs: 100, maxMs: 2_000 }
-/** A leader that bids to wait longer is not obeyed. */
+/** A longer `retryAfterMs` from the leader is ignored. */
 const waitMaxMs = 30_000
 /** Redirections followed without a wait: two managers that name each other must not be asked in a tight loop. */
 const redirectsMax = 3
-/** How long a stopping agent waits for its goodbye to be heard, and once more for the ends of its tasks. */
+/** How long a stopping agent waits for the answer to its leave request, and again for the answer to its final reports. */
 const farewellMs = 1_000
-/** A driver that hangs keeps nobody from ending. */
+/** Time limit for closing a driver, so that a hung driver cannot block shutdown. */
 const driverCloseMs = 15_000
 const removedReason = 'the node was removed from the cluster'
 
 /**
- * The worker's end: holds a session with whichever manager leads, makes what is assigned true on this node, and says what is.
- * Tasks run on while there is no session, but for those that may not (`selfFenceAfterMs`).
+ * The worker's side of a session: connects to the leader, runs the assigned tasks and reports their states. Tasks keep running
+ * without a session, except self-fencing tasks (`selfFenceAfterMs`).
  * Source: Docker Swarm's agent.
  */
 export class Agent implements AsyncDisposable {
@@ -119,30 +122,30 @@ export class Agent implements AsyncDisposable {
     return this.#session?.id
   }
 
-  /** Names of its drivers, sorted; what belongs into the node's description. */
+  /** The sorted driver names, for the node's description. */
   get driverNames(): readonly string[] {
     return this.#registry.names()
   }
 
-  /** What is observed of every task here. */
+  /** The observed state of every task on this node. */
   tasks(): readonly TaskReport[] {
     return this.#worker.reports()
   }
 
-  /** What the tasks here that have not ended reserve. */
+  /** The resources reserved by this node's unfinished tasks. */
   reserved(): Reserved {
     return this.#worker.reserved()
   }
 
   /**
-   * Takes up what was remembered, then looks for a manager until it is stopped. Resolves before one is found.
+   * Restores the stored tasks, then keeps connecting to a manager until stopped. Does not wait for the first connection.
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
    */
   async start(): Promise<void> {
     await this.#worker.open()
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping
-    // A fault of the disk ends the sessions: a node that cannot remember must not be given work.
+    // A disk fault ends the sessions: a node that cannot store task states must not be given work.
     const failed = this.#fault.promise.then((error) => {
       this.#stopping.abort()
       return error
@@ -154,17 +157,17 @@ export class Agent implements AsyncDisposable {
     this.#ended = Promise.race([failed, loop])
   }
 
-  /** What the node says of itself has changed: the leader hears it by another session. Tasks run on. */
+  /** Opens a new session to send the leader a changed node description. Tasks keep running. */
   registerAnew(): void {
     this.#endSession?.()
   }
 
-  /** `stop` follows soon: a task that ends from now on ends with this peer, and has not failed. */
+  /** Announces that `stop` follows soon. A task that exits from now on counts as stopped, not failed. */
   announceStop(): void {
     this.#worker.end(stoppedMessage)
   }
 
-  /** Any number of times; the first call's options count. */
+  /** Stops the agent. May be called repeatedly; the options of the first call apply. */
   stop({ drain = 'stop-tasks', unheard = new AbortController().signal }: AgentStopOptions = {}): Promise<void> {
     this.#stopped ??= this.#stop(drain, unheard)
     return this.#stopped
@@ -182,12 +185,12 @@ export class Agent implements AsyncDisposable {
   async #stop(drain: 'stop-tasks' | 'leave-tasks', unheard: AbortSignal): Promise<void> {
     const { clock } = this.#options
     this.announceStop()
-    // First the session: nothing new is taken on while the tasks end, and their places are filled elsewhere meanwhile.
+    // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
     let heard = await this.#farewell(unheard)
     await this.#worker.shutFence(stoppedMessage)
-    // It may have had no session at first, and one since.
+    // A session may have opened since the first attempt.
     heard ??= await this.#farewell(unheard)
-    // What must not run twice is replaced when its end is known, and nobody else could tell it.
+    // The leader replaces a self-fencing task as soon as it knows that the task has ended. Only this node can report that.
     if (heard !== undefined && this.#worker.hasFenced) await this.#lastWords(heard, unheard)
     this.#stopping.abort()
     await this.#ended
@@ -205,8 +208,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Says goodbye: then the manager replaces the tasks at once instead of after missing heartbeats. Resolves with the session in which it
-   * was heard.
+   * Sends the leave request, so that the leader replaces the tasks without waiting for missed heartbeats. Resolves with the
+   * session if the request was delivered, or still may be.
    */
   async #farewell(unheard: AbortSignal): Promise<OpenSession | undefined> {
     const session = this.#session
@@ -214,18 +217,18 @@ export class Agent implements AsyncDisposable {
     const { node, clock } = this.#options
     const signal = AbortSignal.any([this.#stopping.signal, unheard])
     try {
-      // The goodbye ends this session, and another one would take it back.
+      // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true
       await within(clock, farewellMs, session.api.leave(node, session.id), signal, 'leave')
       return session
     } catch (error) {
       this.#logger.info({ node, why: messageOf(error) }, 'left without a goodbye')
-      // It may be heard yet.
+      // A request that timed out may still arrive.
       return isSkeinError(error, 'ERR_SKEIN_TIMEOUT') ? session : undefined
     }
   }
 
-  /** How the tasks ended, which only this node knows: untold, they would be said to run here until it comes back. */
+  /** Reports how the tasks ended. Otherwise the cluster would list them as running until this node returns. */
   async #lastWords({ id, api }: OpenSession, unheard: AbortSignal): Promise<void> {
     const { node, clock } = this.#options
     const over = new AbortController()
@@ -239,18 +242,18 @@ export class Agent implements AsyncDisposable {
     }
   }
 
-  /** One session after another. Ends when stopped; rejects when the cluster has removed this node, or never knew it. */
+  /** Runs sessions one after another until stopped. Rejects if the cluster has removed this node or never knew it. */
   async #sessions(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options
     let attempt = 0
-    // After a session that stood, and at first, losing the leader costs no wait; twice in a row it does.
+    // Reconnect at once when the leader is lost, but back off if that happens again before a session has opened.
     let mayHurry = true
     let redirects = 0
     while (!signal.aborted) {
       const outcome = await this.#oneSession(signal)
       if (signal.aborted || this.#isLeaving) return
       if (isSkeinError(outcome.error, 'ERR_SKEIN_REMOVED') || isUnknownNode(outcome.error, this.#options.node)) {
-        // What it ran is placed elsewhere, and nobody will ever tell it to stop.
+        // The cluster has moved this node's tasks elsewhere and will never send a request to stop them.
         await this.#worker.halt(removedReason)
         throw outcome.error
       }
@@ -266,9 +269,9 @@ export class Agent implements AsyncDisposable {
         continue
       }
       const waitMs = askedToWaitMs(outcome.error)
-      // Never earlier than told, and not all who were told the same at once.
+      // Wait at least as long as the leader asked. The jitter spreads out workers that received the same delay.
       const delayMs = waitMs === undefined ? backoffMs(attempt++, reconnect, random) : waitMs * (1 + random() / 10)
-      // Aborted: the loop's head ends it.
+      // The loop condition handles an abort.
       await pauseOrThrow(clock, delayMs, signal).catch(() => {})
     }
   }
@@ -307,7 +310,7 @@ export class Agent implements AsyncDisposable {
       this.#session = undefined
       this.#endSession = undefined
       this.#worker.sessionEnded()
-      // Whoever still listens for the end of this session need not.
+      // Release everything that still waits for this session to end.
       end()
       signal.removeEventListener('abort', end)
       closed?.removeEventListener('abort', end)
@@ -320,12 +323,12 @@ export class Agent implements AsyncDisposable {
   }
 }
 
-/** The leader has no record of this node, and a leader has every record: asking again would be answered the same. */
+/** Whether the leader has no record of this node. Retrying cannot help, because the leader has every record. */
 function isUnknownNode(error: unknown, node: string): boolean {
   return isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'node' && error.detail.ref === node
 }
 
-/** What a busy leader bids; undefined when it bids nothing that makes sense. */
+/** The delay that a busy leader asked for, or undefined if it is missing or out of range. */
 function askedToWaitMs(error: unknown): number | undefined {
   if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return undefined
   const { retryAfterMs } = error.detail
@@ -341,6 +344,6 @@ interface SessionOutcome {
   readonly error: unknown
   readonly wasOpen: boolean
   readonly isLeaderGone: boolean
-  /** The manager asked said who leads. */
+  /** The manager's answer named the leader. */
   readonly isRedirected: boolean
 }

@@ -1,11 +1,12 @@
 /**
- * When a worker stops, by itself, tasks that must never run twice: it does not know of what a leader concludes that it cannot hear.
- * It counts from when it sent what a leader answered, and that leader from when it heard it or later, so the worker is done first.
+ * Self-fencing: a worker that loses contact with the leader stops the tasks that must never run twice. The worker counts from the
+ * time it sent its last answered request. The leader counts from the time it received that request or later, so the worker's
+ * deadline expires first.
  */
 import type { Clock } from '../base/clock.js'
 import { earlierBy, type Moment, momentOf, sinceMs } from '../base/moment.js'
 
-/** A task here that stops itself. */
+/** A self-fencing task on this node. */
 export interface FencedTask {
   readonly id: string
   readonly afterMs: number
@@ -14,11 +15,14 @@ export interface FencedTask {
 export interface FenceRuling {
   /** Tasks to be stopped now. */
   readonly due: readonly FencedTask[]
-  /** Milliseconds until another one is due; undefined: none is left. */
+  /** Milliseconds until the next task is due, or undefined if no task is left. */
   readonly nextMs: number | undefined
 }
 
-/** Pure. @param contact When the leader was last known to lead and hear this node; undefined: not since this process began. */
+/**
+ * Decides which tasks must stop now. Pure.
+ * @param contact The last confirmed contact with the leader. Undefined if there was none since this process started.
+ */
 export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefined, now: Moment): FenceRuling {
   const silentMs = contact === undefined ? Number.POSITIVE_INFINITY : sinceMs(contact, now)
   const due: FencedTask[] = []
@@ -32,16 +36,16 @@ export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefin
 
 export interface FenceWorld {
   readonly clock: Clock
-  /** Tasks that stop themselves, have not ended and are not being stopped. */
+  /** The self-fencing tasks that have not ended and are not being stopped. */
   tasks(): Iterable<FencedTask>
-  /** Stops it for good. */
+  /** Stops the task permanently. */
   stop(id: string, why: string): void
 }
 
-/** A machine that slept finds out within this that it did: its timers may have stood still with it. */
+/** Longest time between checks. Timers may pause while the machine sleeps, so one long timer could fire too late. */
 const lookMs = 250
 
-/** Keeps the rule while there are tasks under it. */
+/** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
 export class Fence {
   readonly #world: FenceWorld
   #contact: Moment | undefined
@@ -54,8 +58,8 @@ export class Fence {
   }
 
   /**
-   * What was sent then was answered by somebody who led `ledAgoMs` before it answered, or later. What fell due before the answer came
-   * is stopped first: a word from before a sleep says nothing of the time since.
+   * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before answering.
+   * Overdue tasks are stopped first: an answer from before a machine slept proves nothing about the time since.
    */
   heard(sent: Moment, ledAgoMs: number): void {
     this.look()
@@ -63,7 +67,7 @@ export class Fence {
     if (this.#contact === undefined || contact.nowMs > this.#contact.nowMs) this.#contact = contact
   }
 
-  /** Stops what is due, and wakes when the next may be. To be called when tasks have come. */
+  /** Stops the tasks that are due and schedules the next check. Call it after adding tasks. */
   look(): void {
     this.#cancel?.()
     this.#cancel = undefined
@@ -75,13 +79,13 @@ export class Fence {
     if (nextMs !== undefined) this.#cancel = clock.after(Math.min(Math.ceil(nextMs), lookMs), () => this.look())
   }
 
-  /** From now on every such task is stopped, as if no manager could be heard any more. */
+  /** Stops every present and future self-fencing task, as if no manager were reachable. */
   shut(why: string): void {
     this.#shut ??= why
     this.look()
   }
 
-  /** Nothing is looked at any more. */
+  /** Ends the checks. */
   close(): void {
     this.#isClosed = true
     this.#cancel?.()

@@ -1,5 +1,5 @@
 /**
- * agent: the worker's end. Makes what is assigned to this node true here, and says what is.
+ * agent: the worker's side. Runs the tasks assigned to this node and reports their states.
  *
  * May import: base, model, wire, storage, api, drivers, overlay/transport. Must never know: raft, the store.
  * Source: Docker Swarm's agent.

@@ -6,14 +6,14 @@ import { SkeinError } from '../base/errors.js'
 import type { PayloadKind, PayloadRef } from '../model/payload.js'
 
 /**
- * The secrets, or the configs, of this node's tasks: in memory alone, for as long as the manager says that a task here needs them.
- * What is dropped is overwritten first; copies that a task was given are its driver's.
+ * Holds the secrets or the configs of this node's tasks, in memory only, until the manager withdraws them. Values are zeroed when
+ * they are dropped. Drivers are responsible for the copies given to tasks.
  */
 export class PayloadVault {
   readonly #kind: PayloadKind
-  /** By id; undefined: the cluster cannot give it. */
+  /** Values by id. Undefined means that the cluster cannot provide the value. */
   readonly #held = new Map<string, Uint8Array | undefined>()
-  /** Of those that come in pieces what is here so far. */
+  /** The pieces received so far of each incomplete value. */
   readonly #begun = new Map<string, readonly Uint8Array[]>()
   #changed: Deferred<void> = deferred()
 
@@ -21,7 +21,7 @@ export class PayloadVault {
     this.#kind = kind
   }
 
-  /** Ids of what is held now. */
+  /** Ids of the values held now. */
   get ids(): readonly string[] {
     return [...this.#held.keys()]
   }
@@ -44,7 +44,7 @@ export class PayloadVault {
     resolve()
   }
 
-  /** What came in part comes from its beginning again. */
+  /** Discards incomplete values, because a new stream sends them again from the start. */
   beginAnew(): void {
     for (const id of [...this.#begun.keys()]) this.#dropBegun(id)
   }
@@ -58,8 +58,8 @@ export class PayloadVault {
   }
 
   /**
-   * Copies of these by their targets, once all of them are here.
-   * @throws {SkeinError} ERR_SKEIN_TASK_REJECTED when the cluster cannot give one, ERR_SKEIN_ABORTED
+   * Waits until all of `refs` have arrived and returns copies of their values by target.
+   * @throws {SkeinError} ERR_SKEIN_TASK_REJECTED when the cluster cannot provide a value, ERR_SKEIN_ABORTED
    */
   async gather(task: string, refs: readonly PayloadRef[], signal: AbortSignal): Promise<ReadonlyMap<string, Uint8Array>> {
     while (refs.some(({ id }) => !this.#held.has(id))) await abortable(this.#changed.promise, signal, `${this.#kind}s`)

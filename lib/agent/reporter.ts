@@ -3,24 +3,24 @@ import { abortable } from '../base/abort.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { canAdvance, isTerminal } from '../model/task.js'
 
-/** Most reports in one message; the rest follows when it is acknowledged. */
+/** The maximum number of reports in one message. The rest follows after the acknowledgement. */
 export const reportsMax = 1_000
 
-/** Where else the latest report of each task is kept. */
+/** An additional receiver of each task's latest report. */
 export interface ReportSink {
   set(report: TaskReport): void
   delete(id: string): void
 }
 
-/** Hands reports to the leading manager; answers with the tasks the cluster does not know. */
+/** Sends reports to the leader. Resolves with the ids of tasks that the cluster does not know. */
 export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly forget: readonly string[] }>
 
 /**
- * What the manager must still hear: the latest state of each task, until it is acknowledged. While a message is under way
- * further changes gather, so a busy node sends few, large messages.
+ * Queues the latest state of each task until the manager acknowledges it. Changes accumulate while a message is in flight, so a
+ * busy node sends few, large messages.
  */
 export class Reporter {
-  /** Told of every news and of what is forgotten; for the rows others read. */
+  /** Receives every update and removal, for the gossip rows. */
   readonly #told: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
   readonly #due = new Set<string>()
@@ -30,7 +30,7 @@ export class Reporter {
     this.#told = told
   }
 
-  /** Says whether it was news: a state that is not further than the last is dropped. */
+  /** Queues a report. Returns false and drops the report if its state is no later than the previous state. */
   update(report: TaskReport): boolean {
     const last = this.#latest.get(report.id)
     if (last !== undefined && !canAdvance(last.state, report.state)) return false
@@ -41,7 +41,7 @@ export class Reporter {
     return true
   }
 
-  /** The task is no longer ours to speak of. */
+  /** Stops reporting on the task. */
   forget(id: string): void {
     this.#latest.delete(id)
     this.#due.delete(id)
@@ -50,8 +50,9 @@ export class Reporter {
   }
 
   /**
-   * Speaks for one session: first everything it knows, then what changes. Ends only by rejecting.
-   * @throws what `send` rejects with, ERR_SKEIN_ABORTED; nothing is lost by it, the next session begins with everything
+   * Reports for one session: first all known states, then the changes. Never resolves. A failure loses nothing, because the next
+   * session sends all states again.
+   * @throws what `send` rejects with, ERR_SKEIN_ABORTED
    */
   async run(send: SendReports, onForget: (ids: readonly string[]) => void, signal: AbortSignal): Promise<never> {
     for (const id of this.#latest.keys()) this.#due.add(id)
@@ -67,13 +68,13 @@ export class Reporter {
     }
   }
 
-  /** Hands over what is not acknowledged yet, and no more. @throws what `send` rejects with */
+  /** Sends the unacknowledged reports and returns. @throws what `send` rejects with */
   async finish(send: SendReports, signal: AbortSignal): Promise<void> {
     for (let batch = this.#nextBatch(); batch.length > 0 && !signal.aborted; batch = this.#nextBatch())
       await this.#tell(batch, send)
   }
 
-  /** The latest that is not acknowledged yet, ends first, at most `max`; after a restart that is everything. */
+  /** At most `max` unacknowledged reports, terminal states first. After a restart all reports are unacknowledged. */
   due(max: number): readonly TaskReport[] {
     const due = [...this.#due].flatMap((id) => this.#latest.get(id) ?? [])
     return due.sort((a, b) => Number(isTerminal(b.state)) - Number(isTerminal(a.state))).slice(0, max)

@@ -25,27 +25,28 @@ import {
   string,
 } from '../wire/decode.js'
 
-/** A task of this node as it is remembered: the assignment, and what was last observed. */
+/** A stored task: its assignment and its last observed state. */
 export interface TaskRow {
   readonly task: AssignedTask
   readonly report: TaskReport
 }
 
 interface StoredRow extends TaskRow {
-  /** Written together with a digest: where there is none, it was lost. */
+  /** The row was written together with a digest, so a missing digest means lost data. */
   readonly isSummed?: boolean
 }
 
 const rowBytesMax = 4 * 1024 * 1024
-/** Death of this process must not lose a row; death of the machine ends the tasks themselves, so no row is worth a disk sync. */
+/** Rows must survive a crash of this process. They need no disk sync, because a crash of the machine also ends the tasks. */
 const writeOptions = { sync: false } as const
 
 /**
- * The node's tasks on disk, so that a restart of the agent forgets nothing. Written before the act a row speaks of:
- * who reads `starting` knows that the task may have begun, who reads less knows that it has not.
+ * Stores the node's tasks across restarts of the agent. Each state is written before the agent acts on it: a task stored as
+ * `starting` may have started, and a task in an earlier state has not.
  *
- * LevelDB may lose a write in the middle and keep later ones when the disk lost a page. Each write carries a digest of all rows, so that this is
- * noticed. Then every task may have begun, also one whose row is gone: `hasForgotten` until the managers have told all of them.
+ * After a lost disk page LevelDB may skip one write and keep later writes. To detect this, each write carries a digest of all
+ * rows. After a mismatch any task may have started, even a task without a row. `hasForgotten` then stays true until a complete
+ * assignment is stored.
  */
 export class TaskDb {
   readonly #storage: Storage
@@ -63,7 +64,7 @@ export class TaskDb {
     return this.#hasForgotten
   }
 
-  /** Every row that can be read; one that cannot is removed. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /** Returns the readable rows and deletes the others. @throws {SkeinError} ERR_SKEIN_STORAGE */
   async load(): Promise<TaskRow[]> {
     const rows: TaskRow[] = []
     const unreadable: Write[] = []
@@ -78,10 +79,10 @@ export class TaskDb {
     }
     const digest = await this.#storage.get(digestKey)
     const wasEmptied = (await this.#storage.get(emptiedKey)) !== undefined
-    // Earlier versions wrote none.
+    // Earlier releases wrote no digest.
     const isWhole = digest === undefined ? !isSummed : compareBytes(digest, this.#digest()) === 0
     this.#hasForgotten = wasEmptied || unreadable.length > 0 || !isWhole
-    // Also where there are no tasks: a database that holds nothing has lost all.
+    // Write the digest even without tasks, so that a completely empty database always means lost data.
     await this.#storage.batch([...unreadable, this.#writeDigest()], writeOptions)
     return this.#hasForgotten ? rows.map(asBegun) : rows
   }
@@ -109,7 +110,7 @@ export class TaskDb {
     await this.#storage.batch([...writes, this.#writeDigest()], writeOptions)
   }
 
-  /** The managers have told every task of this node, and all are written. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
+  /** Clears `hasForgotten` after a complete assignment was stored. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
   async filled(): Promise<void> {
     if (!this.#hasForgotten) return
     this.#hasForgotten = false
@@ -130,7 +131,7 @@ export class TaskDb {
     return { type: 'put', key: digestKey, value: this.#digest() }
   }
 
-  /** What has forgotten stays so over a restart: no rows give a digest of `null`. */
+  /** The digest `null` matches no set of rows, so `hasForgotten` survives a restart. */
   #digest(): Uint8Array {
     return encode(this.#hasForgotten ? null : [this.#checksums.size, this.#sum])
   }
@@ -157,7 +158,7 @@ function rowIn(value: Uint8Array): StoredRow | undefined {
   }
 }
 
-/** A later state of the task may be among what was lost. */
+/** Raises the state to at least `starting`, because a later state may be among the lost writes. */
 function asBegun({ task, report }: TaskRow): TaskRow {
   const isBefore = rank(report.state) < rank('starting')
   return { task, report: isBefore ? { ...report, state: 'starting' } : report }

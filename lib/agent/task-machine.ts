@@ -2,24 +2,24 @@ import { assert, unreachable } from '../base/assert.js'
 import { canAdvance, type DesiredState, isTerminal, rank, type TaskState } from '../model/task.js'
 
 /**
- * One task, decided: from what was observed and what is desired to the next act; from an act's outcome to the next observed state.
- * The agent owns every step from `accepted` to the end; each step has one line here and each only rises.
+ * The state machine of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
+ * the next observed state. The agent owns every transition from `accepted` on, and states only advance.
  * Source: Docker Swarm's agent (swarmkit `exec.Do`).
  */
 
 /** What to do next. */
 export type Act =
-  /** Write this state down; nothing else is needed to reach it. */
+  /** Record this state. Reaching it needs no other work. */
   | { readonly type: 'advance'; readonly to: TaskState }
   | { readonly type: 'prepare' }
   | { readonly type: 'start' }
   /** Wait for the unit to end. */
   | { readonly type: 'wait' }
-  /** Stop what there is, then it is over. */
+  /** Stop the unit, if there is one. The task then ends. */
   | { readonly type: 'stop' }
   /** Nothing until the desired state changes. */
   | { readonly type: 'hold' }
-  /** Over; nothing ever again. */
+  /** The task has ended. No further action follows. */
   | { readonly type: 'end' }
 
 /** @param hasUnit Whether this process holds the prepared unit: after a restart of the agent it may have to be made again. */
@@ -47,7 +47,7 @@ export function next(observed: TaskState, desired: DesiredState, hasUnit: boolea
   }
 }
 
-/** How an act went. */
+/** The result of an action. */
 export type Outcome =
   | { readonly type: 'prepared' }
   | { readonly type: 'started' }
@@ -55,14 +55,14 @@ export type Outcome =
   | { readonly type: 'stopped'; readonly code?: number; readonly why?: string }
   | { readonly type: 'refused'; readonly why: string }
 
-/** What is then observed; `message` is for people. */
+/** The state observed after an action. `message` is for people. */
 export interface Observation {
   readonly state: TaskState
   readonly message: string
   readonly exitCode?: number
 }
 
-/** The state after an outcome. Undefined: it changes nothing (the task is over; a unit was prepared a second time). */
+/** The state after an outcome. Undefined if nothing changes: the task has ended, or its unit was prepared a second time. */
 export function observe(observed: TaskState, outcome: Outcome): Observation | undefined {
   if (isTerminal(observed)) return undefined
   const found = observation(observed, outcome)
@@ -78,7 +78,7 @@ export function isStopWanted(desired: DesiredState): boolean {
   return desired === 'shutdown' || desired === 'remove'
 }
 
-/** The later of two wishes: like what is observed, what is desired only rises. */
+/** The later of two desired states. Like observed states, desired states only advance. */
 export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
   return desiredOrder.indexOf(b) > desiredOrder.indexOf(a) ? b : a
 }

@@ -18,9 +18,9 @@ export interface TaskRunnerOptions {
   /** Id of the node that runs it. */
   readonly node: string
   readonly task: AssignedTask
-  /** What was last observed. */
+  /** The last observed state. */
   readonly report: TaskReport
-  /** The unit that still runs since before a restart of the agent. */
+  /** A unit that kept running through a restart of the agent. */
   readonly unit?: Unit | undefined
   /** Lines of the task from before a restart of the agent. */
   readonly kept?: KeptLog | undefined
@@ -28,9 +28,9 @@ export interface TaskRunnerOptions {
   readonly driver: (name: string) => RuntimeDriver
   /** The task's secrets and configs by target, once they are here. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
-  /** Resolves when the state is remembered; only then is it acted on. */
+  /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
-  /** Fires with the reason when this peer begins to end. */
+  /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
   readonly clock: Clock
   readonly random: Random
@@ -41,20 +41,20 @@ export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'>
 
 const { signals } = constants
 
-/** More words than that of a task's state are cut off. */
+/** Longer state messages are truncated. */
 const messageMaxChars = 1_000
 const stopRetry = { firstMs: 500, maxMs: 30_000 }
-/** When the whole agent stops, a unit that cannot be stopped is given up after so many tries. */
+/** During shutdown the agent gives up on a unit after this many failed attempts to stop it. */
 const haltTriesMax = 3
-/** ... and so long after the grace its driver was given. */
+/** During shutdown the agent also gives up on a unit this long after its grace period. */
 const haltExtraMs = 5_000
 
 const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
 /**
- * A service manager may send its stop signal to the peer and to all its tasks at once (systemd's KillMode=control-group), and the machine
- * does when it goes down. A task that such a signal ended waits this long for its peer to say that it ends too. A shorter time takes the end
- * of the peer for a failure of the task; a longer one delays the successor of a task that somebody killed.
+ * A service manager (systemd's KillMode=control-group) or a machine shutdown may signal the peer and all its tasks at once. When
+ * such a signal ends a task, the runner waits this long to see whether the peer stops too. A shorter wait mistakes a shutdown for
+ * a task failure. A longer wait delays the replacement of a task that was killed on its own.
  */
 const sharedSignalMs = 500
 const sharedSignalCodes: ReadonlySet<number> = new Set(
@@ -67,11 +67,11 @@ type Stopped =
   | { readonly type: 'stuck'; readonly why: string }
   | { readonly type: 'left' }
 
-/** Walks one task through its states against one unit of a driver. Decisions are the task machine's; this carries them out. */
+/** Runs one task on one driver unit by carrying out the decisions of the task machine. */
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
   readonly #stopWanted = new AbortController()
-  /** Fires when the loop shall look again, whatever it waits for. */
+  /** Fires when the loop must end and leave the unit as it is. */
   readonly #leaving = new AbortController()
   /** Fires when a stopping agent has waited long enough for the driver. */
   readonly #overdue = new AbortController()
@@ -92,7 +92,7 @@ export class TaskRunner {
     if (options.unit !== undefined) this.#hold(options.unit)
   }
 
-  /** The assignment with the present wish. */
+  /** The assignment with the current desired state. */
   get task(): AssignedTask {
     return { ...this.#options.task, desired: this.#desired }
   }
@@ -101,13 +101,13 @@ export class TaskRunner {
     return this.#report
   }
 
-  /** Resolves when the task is over or was left; rejects when its state could not be remembered. */
+  /** Resolves when the task has ended, or after `leave`. Rejects if a state could not be stored. */
   run(): Promise<void> {
     this.#ended ??= this.#run()
     return this.#ended
   }
 
-  /** A wish that is not later than the present one is ignored. Says whether it was news. */
+  /** Advances the desired state and returns whether it changed. An earlier state is ignored. */
   desire(desired: DesiredState): boolean {
     const later = laterDesired(this.#desired, desired)
     if (later === this.#desired) return false
@@ -117,7 +117,7 @@ export class TaskRunner {
     return true
   }
 
-  /** Stops the task because this agent ends: no crash, and no attempt that counts. */
+  /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
   async halt(why: string): Promise<void> {
     this.#halted ??= why
     const { clock, task } = this.#options
@@ -129,13 +129,13 @@ export class TaskRunner {
     }
   }
 
-  /** Stops the task because it must not run unheard of: as if it was wished, but it is this node's own decision, and final. */
+  /** Stops a self-fencing task permanently, by this node's own decision. */
   async fence(why: string): Promise<void> {
     this.#fenced ??= why
     await this.#stopNow()
   }
 
-  /** It is on its way out, by whoever's wish. */
+  /** Whether the manager or this node has asked the task to stop. */
   get isStopping(): boolean {
     return this.#stopWanted.signal.aborted
   }
@@ -146,7 +146,7 @@ export class TaskRunner {
     try {
       await this.run()
     } catch (error) {
-      // Its state cannot be remembered any more; it must not run on for that.
+      // Stop the unit even though its state can no longer be stored.
       await this.#stop()
       throw error
     }
@@ -169,12 +169,12 @@ export class TaskRunner {
       await this.#unit?.remove()
       await this.#options.kept?.remove()
     } catch (error) {
-      // The task is over; what it left on disk must not keep it in the cluster's memory.
+      // The task has ended. Leftover files must not prevent its removal.
       this.#options.logger.warn({ task: this.#report.id, why: messageOf(error) }, 'could not remove what a task left behind')
     }
   }
 
-  /** Lines of the unit. Before there is one: those from before a restart, or with `follow` those that will come. */
+  /** The unit's log. Without a unit, yields the lines kept from before a restart, or with `follow` waits for the unit. */
   async *logs(options: LogOptions = {}): AsyncGenerator<UnitLogLine, void, undefined> {
     if (this.#unit === undefined && options.follow === true && !isTerminal(this.#report.state)) {
       const { signal } = options
@@ -218,7 +218,7 @@ export class TaskRunner {
     }
   }
 
-  /** Undefined: a stop came first. A driver that prepares on regardless makes a unit nobody starts; it is removed when it comes. */
+  /** Resolves with undefined if a stop came first. A unit that the driver still delivers afterwards is removed. */
   async #prepare(): Promise<Outcome | undefined> {
     const { signal } = this.#stopWanted
     let work: Promise<Unit> | undefined
@@ -258,17 +258,18 @@ export class TaskRunner {
     }
   }
 
-  /** Whether it ended because this peer does: then it is stopped, and has neither failed nor finished. */
+  /** Whether the task ended because this peer shuts down. Such a task counts as stopped, not as failed or complete. */
   async #endsWithPeer({ code }: UnitEnd): Promise<boolean> {
     const { clock, ending } = this.#options
     if (!ending.aborted && sharedSignalCodes.has(code))
-      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {}) // told earlier
+      // An abort only cuts the wait short.
+      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {})
     if (!ending.aborted) return this.#stopWanted.signal.aborted
     this.#halted ??= String(ending.reason)
     return true
   }
 
-  /** Until it is stopped: to call a task over that still runs would let its successor run beside it. */
+  /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
   async #stop(): Promise<Stopped> {
     const unit = this.#unit
     if (unit === undefined) return { type: 'never-began' }
@@ -300,7 +301,7 @@ export class TaskRunner {
   async #stopped(stopped: Stopped): Promise<void> {
     if (stopped.type === 'left') return
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
-    // Whatever is called over here is replaced elsewhere, and this must not run twice: left, it is not.
+    // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaving.abort()
     const ownWish = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
     if (ownWish !== undefined && stuck !== undefined) {
@@ -318,11 +319,11 @@ export class TaskRunner {
 
   async #observed(observation: Observation): Promise<void> {
     if (this.#leaving.signal.aborted) return
-    // A driver's words may be of any length; one message over its bound would keep all others from being heard, or a row from being read.
+    // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
     this.#report = { id: this.#report.id, ...observation, message: observation.message.slice(0, messageMaxChars) }
     const recorded = this.#options.record(this.#report)
     if (this.#report.state !== 'running') return await recorded
-    // Whoever must not run any more does not run on because a disk is slow.
+    // A slow disk must not delay stopping the task.
     const { signal } = this.#stopWanted
     await abortable(recorded, signal, 'record').catch((error: unknown) => {
       if (!signal.aborted) throw error
@@ -341,7 +342,7 @@ export class TaskRunner {
   }
 }
 
-/** Drivers are other people's code, perhaps without types. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
+/** Validates a unit, because drivers may be untyped third-party code. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
 function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
   const has = (name: keyof Unit): boolean => typeof (unit as Partial<Unit> | undefined)?.[name] === 'function'
   if (unitParts.every(has)) return unit
@@ -350,7 +351,7 @@ function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
   throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
 }
 
-/** As `checkUnit`. What has no exit code was ended by something: it failed. */
+/** Validates a driver's result, like `checkUnit`. A missing exit code counts as a failure. */
 function endOf(end: UnitEnd): UnitEnd {
   const { code, why }: { readonly code?: unknown; readonly why?: unknown } = end ?? {}
   const exitCode = Number.isSafeInteger(code) ? (code as number) : 1
@@ -358,7 +359,7 @@ function endOf(end: UnitEnd): UnitEnd {
   return { code: exitCode, why: typeof why === 'string' ? why : messageOf(why) }
 }
 
-/** The task as its driver is told of it. */
+/** Converts an assignment to the form that drivers receive. */
 export function assignedOf(
   task: AssignedTask,
   node: string,

@@ -1,9 +1,9 @@
 import type { AssignedTask, TaskReport } from '../api/session.js'
 
-/** Who is told of the tasks of this node as they go, wishes included. Called synchronously; must not throw. */
+/** Observes the states of this node's tasks. The methods are called synchronously and must not throw. */
 export interface TaskWitness {
-  /** What a task is now: after it began here, whenever its state or its wish changed, and for those a restart found. */
+  /** Called when a task is added or restored, and whenever its observed or desired state changes. */
   saw(task: AssignedTask, report: TaskReport): void
-  /** It is forgotten. */
+  /** Called when a task has been removed from this node. */
   gone(id: string): void
 }

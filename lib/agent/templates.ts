@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import type { AssignedTask } from '../api/session.js'
 import { fillTemplates, type TaskFacts } from '../model/task-templates.js'
 
-/** The task's own variables, with `{{.Task.Slot}}` and its like filled in. */
+/** The task's environment variables, with templates such as `{{.Task.Slot}}` expanded. */
 export function filledEnv(
   { id, service, serviceName, slot, spec }: AssignedTask,
   node: string,

@@ -1,12 +1,12 @@
 import { setImmediate } from 'node:timers/promises'
 
 /**
- * Starting or stopping a task takes up to a millisecond. The thread also carries heartbeats, on a manager also raft's: more tasks in a
- * turn delay those. With fewer a manager whose other turns are long would start its tasks slowly.
+ * Items per turn of the event loop. Starting or stopping a task takes up to a millisecond. A larger batch delays heartbeats,
+ * including Raft's on a manager. With a smaller batch a busy manager starts its tasks slowly.
  */
 const itemsPerTurn = 50
 
-/** Works through many items in order, and lets other work have its turn in between. */
+/** Processes the items in order, and yields to the event loop between batches. */
 export async function inTurns<T>(items: readonly T[], work: (some: readonly T[]) => Promise<void>): Promise<void> {
   for (let from = 0; from < items.length; from += itemsPerTurn) {
     if (from > 0) await setImmediate()

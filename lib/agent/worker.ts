@@ -28,11 +28,11 @@ export interface WorkerOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /** The disk refused: what is true here can no longer be remembered, so nothing new may begin. */
+  /** Called when a disk write fails. Task states can no longer be stored, so no new task may start. */
   readonly onFault: (error: unknown) => void
 }
 
-/** What tasks that have not ended hold of a node. */
+/** The resources reserved by a node's unfinished tasks. */
 export interface Reserved extends Resources {
   readonly tasks: number
 }
@@ -41,16 +41,19 @@ const removalMaxMs = 10_000
 
 const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
 
-/** The tasks assigned to this node against the tasks that run here. Tasks go on whether or not a manager can be reached, but for those that say otherwise (`Fence`). */
+/**
+ * Reconciles the tasks running on this node with its assignments. Tasks keep running while no manager is reachable, except
+ * self-fencing tasks (see `Fence`).
+ */
 export class Worker {
   readonly #options: WorkerOptions
   readonly #runners = new Map<string, TaskRunner>()
-  /** Those of them that stop themselves without a manager: looked through with each assignment, however many others there are. */
+  /** The self-fencing runners. They have their own map because every assignment scans them. */
   readonly #fenced = new Map<string, TaskRunner>()
-  /** Tasks on their way out, with what is assigned under their id meanwhile. */
+  /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
   readonly #leaving = new Map<string, AssignedTask | undefined>()
   readonly #removals = new Set<Promise<void>>()
-  /** Logs from before this start whose tasks this node does not know (any more): the next complete assignment says which are still listed. */
+  /** Logs of unknown tasks from before this start. The next complete assignment decides which logs stay. */
   readonly #kept = new Map<string, KeptLog>()
   readonly #secrets = new PayloadVault('secret')
   readonly #configs = new PayloadVault('config')
@@ -68,9 +71,8 @@ export class Worker {
   }
 
   /**
-   * Takes up what was remembered: units that still run are adopted; what ran and is gone is over, so that it is replaced;
-   * what had not begun goes on from where it was. Tasks that stop themselves without a manager do so now: how long there was none is
-   * not known.
+   * Restores the stored tasks. Running units are adopted. A task whose unit is gone is reported as ended, so that it is replaced.
+   * A task that had not started continues. Self-fencing tasks are stopped, because the time without a manager is unknown.
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
    */
   async open(): Promise<void> {
@@ -78,7 +80,7 @@ export class Worker {
     const rows = await db.load()
     const units = await this.#recover(rows)
     await this.#findKept()
-    // Stopped meanwhile: what began now would run on with nobody to stop it.
+    // The worker was stopped meanwhile. Nothing would stop a task that started now.
     if (this.#closing) return
     const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.has(row.task.id)) }))
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
@@ -91,14 +93,14 @@ export class Worker {
     this.#fence.look()
   }
 
-  /** The leader answered what was sent then, and led `ledAgoMs` before that or later. */
+  /** Records contact with the leader. See `Fence.confirmContact`. */
   heard(sent: Moment, ledAgoMs: number): void {
     this.#fence.heard(sent, ledAgoMs)
   }
 
   /**
-   * The agent ends: stops every task that stops itself without a manager, now and from now on. Resolves when none of them runs; one that
-   * cannot be stopped is given up, and not said to be over.
+   * Stops every present and future self-fencing task for a shutdown, and waits for them. A task that cannot be stopped is
+   * abandoned and not reported as ended.
    */
   async shutFence(why: string): Promise<void> {
     this.#fence.shut(why)
@@ -116,7 +118,7 @@ export class Worker {
     return { ...resources, tasks: running.length }
   }
 
-  /** Whether any task here stops itself without a manager, ended or not. */
+  /** Whether this node has any self-fencing task, ended or not. */
   get hasFenced(): boolean {
     return this.#fenced.size > 0
   }
@@ -126,7 +128,7 @@ export class Worker {
   }
 
   /**
-   * Makes the assignment true here: resolves when it is remembered; stopping and starting go on by themselves.
+   * Applies assignments and resolves when they are stored. Tasks start and stop in the background.
    * @throws {SkeinError} ERR_SKEIN_STORAGE
    */
   async apply(assignments: Assignments): Promise<void> {
@@ -163,7 +165,7 @@ export class Worker {
     await this.#remembered(db.write({ put }))
     for (const { task, report } of put) {
       if (this.#runners.has(task.id)) continue
-      // Its end is news to the managers: it was not theirs, but follows from what this node has forgotten.
+      // The task counts as failed because this node lost its rows. The managers do not know that yet.
       if (task.ended === undefined && isTerminal(report.state)) this.#options.reporter.update(report)
       this.#begin(task, report, undefined)
     }
@@ -174,13 +176,13 @@ export class Worker {
     try {
       await written
     } catch (error) {
-      // As when what happens cannot be remembered: this node could not say later what it runs.
+      // A failed write is fatal: after a restart this node would not know which tasks it runs.
       this.#options.onFault(error)
       throw error
     }
   }
 
-  /** Nobody says any more what is needed here: secrets and configs of tasks that are neither over nor about to be are kept. */
+  /** Without a session no manager withdraws secrets and configs. Keep only those that active tasks use. */
   sessionEnded(): void {
     const running = [...this.#runners.values()].filter(({ report }) => !isTerminal(report.state))
     this.#keepPayloadsOf(running.map(({ task }) => task))
@@ -202,12 +204,12 @@ export class Worker {
     }
   }
 
-  /** The peer begins to end: a task that ends by itself from now on has not failed. */
+  /** Marks the start of the peer's shutdown. A task that exits from now on has not failed. */
   end(why: string): void {
     this.#ending.abort(why)
   }
 
-  /** Stops every task, side by side, each within its grace; then nothing runs and nothing begins. */
+  /** Stops all tasks concurrently, each within its grace period. No task starts afterwards. */
   async halt(why: string): Promise<void> {
     this.#closing = true
     this.#fence.close()
@@ -221,7 +223,7 @@ export class Worker {
     this.#keepPayloadsOf([])
   }
 
-  /** Lets go of every task without stopping it, but for those that must not run without a manager. */
+  /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */
   async leave(why: string): Promise<void> {
     this.#closing = true
     await this.shutFence(why)
@@ -231,7 +233,7 @@ export class Worker {
     this.#keepPayloadsOf([])
   }
 
-  /** Tasks are over by then; a driver that hangs over what they left keeps nobody from ending. */
+  /** Waits for pending removals, with a time limit so that a hung driver cannot block shutdown. */
   async #removed(): Promise<void> {
     const { clock, logger } = this.#options
     try {
@@ -269,7 +271,7 @@ export class Worker {
     this.#configs.take(configs)
   }
 
-  /** Of these tasks, while they are not on their way out. */
+  /** Drops all secrets and configs except those of the given tasks that are neither stopping nor ended. */
   #keepPayloadsOf(tasks: readonly AssignedTask[]): void {
     const wanted = tasks.filter(({ desired, ended }) => !isStopWanted(desired) && ended === undefined)
     this.#secrets.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.secrets.map(({ id }) => id))))
@@ -278,7 +280,7 @@ export class Worker {
 
   async #gather({ id, spec }: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
     const configs = await this.#configs.gather(id, spec.configs, signal)
-    // Last: a copy of a secret waits for nothing else.
+    // Copy the secrets last, so that the copies do not sit in memory during another wait.
     return { configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
   }
 
@@ -290,7 +292,7 @@ export class Worker {
     return units
   }
 
-  /** Never rejects: without old lines a node works as well. */
+  /** Collects the logs of earlier tasks. Never rejects, because the node works without them. */
   async #findKept(): Promise<void> {
     const { drivers, logger } = this.#options
     for (const driver of drivers.all()) {
@@ -302,7 +304,7 @@ export class Worker {
     }
   }
 
-  /** What no task has taken by now belongs to none that is listed. */
+  /** Removes the old logs that no assigned task has claimed. */
   #dropKept(): void {
     const { logger } = this.#options
     for (const [id, log] of this.#kept)
@@ -311,7 +313,7 @@ export class Worker {
   }
 
   #begin(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
-    if (this.#closing) return // while its assignment was written
+    if (this.#closing) return // stopped while the assignment was being written
     const { drivers, clock, random, logger } = this.#options
     const runner: TaskRunner = new TaskRunner({
       node: this.#options.node,
@@ -338,14 +340,14 @@ export class Worker {
     const { db, reporter, logger } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
     await db.write({ put: [{ task, report }] })
-    // As it is wished now: that may have changed while the disk was busy.
+    // Use the current desired state, which may have changed during the write.
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
     if (!this.#leaving.has(report.id)) reporter.update(report)
   }
 
   async #remove(id: string, runner: TaskRunner): Promise<void> {
     await runner.remove()
-    // Left, not stopped: whoever takes it up again must know of it.
+    // The task was left running. Keep its row for the next start.
     if (!isTerminal(runner.report.state)) return
     await this.#options.db.write({ remove: [id] })
     this.#runners.delete(id)
@@ -373,19 +375,25 @@ export class Worker {
   }
 }
 
-/** A task whose end this node has forgotten, but the cluster has not, never runs again; nor one that may have begun before the node forgot its tasks. */
+/**
+ * The first report of a newly assigned task. The task must not run if the cluster knows that it has ended, or if it may have
+ * started before this node lost its rows.
+ */
 function newReport({ id, ended }: AssignedTask, hasForgotten = false): TaskReport {
   if (ended === undefined && hasForgotten) return { id, state: 'failed', message: restartedMessage }
   if (ended === undefined) return { id, state: 'assigned', message: 'assigned' }
   return { id, state: sayable(ended), message: 'ended before' }
 }
 
-/** Some ends only managers give (a task whose node was away for a day is orphaned): said by a worker they are refused, and with them all it says. */
+/**
+ * Maps states that only managers may set, such as `orphaned`, to `shutdown`. A manager would refuse a worker's whole message for
+ * one such state.
+ */
 function sayable(state: TaskState): TaskState {
   return reportable.has(state) ? state : 'shutdown'
 }
 
-/** Only what may run is asked after; a driver without `recover` has nothing that outlives the peer. */
+/** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
 async function recoverWith(driver: RuntimeDriver, rows: readonly TaskRow[], node: string): Promise<ReadonlyMap<string, Unit>> {
   const tasks = rows
     .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
@@ -397,7 +405,10 @@ function mayRun({ state }: TaskReport): boolean {
   return rank(state) >= rank('starting') && !isTerminal(state)
 }
 
-/** The same report if nothing changed. What ran and is gone has failed, and counts as an attempt: one of these tasks may be what ended the peer. */
+/**
+ * A task's report after a restart; the same object if nothing changed. A task that ran and is gone counts as a failed attempt,
+ * because it may have crashed the peer.
+ */
 function afterRestart({ task, report }: TaskRow, isRecovered: boolean): TaskReport {
   if (!reportable.has(report.state)) return { ...report, state: sayable(report.state) }
   if (!mayRun(report)) return report

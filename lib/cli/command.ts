@@ -29,7 +29,7 @@ export function allOptions(command: Command): OptionValues & SharedOptions {
 /** commander's own heading. */
 const ownOptions = 'Options:'
 
-/** Of commands that ask no cluster as well. */
+/** The `--format` option, also used by commands that contact no cluster. */
 export function formatOption(): Option {
   return new Option('--format <format>', 'how to print (default table)').choices(['table', 'json', 'jsonl'])
 }

@@ -1,8 +1,8 @@
 /**
- * Whether a peer may be stopped now, to be exchanged for a new release or for good. Pure: facts in, one finding for each check out.
+ * Decides whether a peer can safely be stopped now, for an upgrade or permanently. Pure: returns one finding per check.
  *
- * Only what would go wrong by the stop, or could not be mended during it, is a reason against it (`stop`). A worker's own trouble is one
- * against stopping that worker, not against stopping another peer.
+ * A finding is `stop` only if stopping would cause a problem or prevent its repair. A worker's problem blocks stopping that
+ * worker, but no other peer.
  */
 import type { CertificateAuthority, Node, NodeLoad, Status } from '../api/types.js'
 import { findLevel, softwareOf } from '../model/level.js'
@@ -12,7 +12,7 @@ export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' 
 
 export interface Finding {
   readonly check: Check
-  /** `watch`: the peer may be stopped, and this wants a look. `stop`: not yet. */
+  /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
   readonly text: string
   /** What to do; absent where all is fine. */
@@ -25,7 +25,7 @@ export interface Facts {
   /** The list of nodes comes from a manager without quorum. */
   readonly isStale: boolean
   readonly authority: CertificateAuthority
-  /** Id of the node that is to stop; undefined: any one manager. */
+  /** Id of the node to be stopped. Undefined means any one manager. */
   readonly next: string | undefined
   readonly nowMs: number
 }
@@ -33,40 +33,40 @@ export interface Facts {
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 const mebibyte = 1024 ** 2
 
-/** From where on a value is worth a look (`watch`), and from where on it speaks against a stop (`stop`). */
+/** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
 export const limits = {
   certificateLeftMs: {
-    // Nodes renew with 18 days left at the latest, workers without a directory with 2.8: with less, renewing has failed for long.
+    // Nodes renew with at least 18 days left, workers without a directory with 2.8. Less means that renewal keeps failing.
     watch: 2 * dayMs,
-    // A worker whose certificate ends while it is away has to join anew. Half a day covers an exchange that goes wrong.
+    // A worker whose certificate expires while it is stopped must join again. Half a day covers a failed upgrade.
     stop: dayMs / 2,
   },
   clockMs: {
-    // Dates of tasks and lines are out of order by it, and delays of restarts are wrong by it once another manager leads. A difference
-    // of less than some seconds may be the way of the message that told it.
+    // Clock skew misorders task and log timestamps, and distorts restart delays after a leader change. A difference of a few
+    // seconds may be only the delay of the message that reported it.
     watch: 10_000,
     // New certificates begin an hour in the past, so that clocks may differ by as much.
     stop: hourMs,
   },
   syncMs: {
-    // Every write waits for a majority's disks. Solid-state disks take a few milliseconds, a turning one some 20.
+    // Every write waits for a majority's disks. A solid-state disk syncs in a few milliseconds, a spinning disk in about 20.
     watch: 100,
     // The next election needs two syncs in a row, the candidate's and a voter's, within an election timeout: 1 s at least by default.
     stop: 500,
   },
   diskFreeBytes: {
-    // Lines of tasks and the next release's packages come on top of the log.
+    // Task logs and the next release's packages need space in addition to the Raft log.
     watch: 2_048 * mebibyte,
-    // A manager that starts may begin a file of its log (64 MiB) and write a snapshot before it removes what these replace.
+    // A starting manager may create a log segment (64 MiB) and a snapshot before it removes the files they replace.
     stop: 256 * mebibyte,
   },
 } as const
 
-/** Something about some nodes that is not as it should be. */
+/** A problem found on one or more nodes. */
 type Remark = Required<Pick<Finding, 'text' | 'remedy'>> & { readonly state: 'watch' | 'stop' }
 
 export function findSafety(given: Facts): readonly Finding[] {
-  // A manager of release 0.1.0 lists them in no order.
+  // A manager of release 0.1.0 returns the nodes unsorted.
   const facts = { ...given, nodes: [...given.nodes].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) }
   return [
     findQuorum(facts),
@@ -94,7 +94,7 @@ function findQuorum(facts: Facts): Finding {
   return { check: 'quorum', state: 'stop', text, remedy: quorumRemedy(facts, isLed && reachable === voters) }
 }
 
-/** @param isWhole all that vote answer, and still they are too few */
+/** @param isWhole All voters are reachable, but there are too few to spare one. */
 function quorumRemedy({ nodes }: Facts, isWhole: boolean): string {
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
   if (away.length > 0) return `bring back ${namesOf(away)}`
@@ -104,7 +104,7 @@ function quorumRemedy({ nodes }: Facts, isWhole: boolean): string {
   return 'promote nodes until three managers vote (skein node promote), or accept that nothing can be changed meanwhile'
 }
 
-/** Nodes that are away, and those of which the checks of their machines know nothing. */
+/** Finds nodes that are not ready, and nodes that report no health data for the other checks. */
 function findSilent({ nodes }: Facts): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
@@ -192,7 +192,7 @@ function findSyncs(facts: Facts): Finding {
   })
 }
 
-/** Without them peers use their links alone, and notice deaths a little later: no reason against a stop. */
+/** Blocked datagrams never prevent a stop. Peers fall back to their links and detect failures a little later. */
 function findDatagrams({ nodes }: Facts): Finding {
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
   const ports = new Set(blocked.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))
@@ -221,11 +221,11 @@ interface Measure {
   /** Which values are the bad ones. */
   readonly badness: 'high' | 'low'
   value(load: NodeLoad): number | undefined
-  /** Of a node with a bad value, after its name. */
+  /** Describes a bad value. The text follows the node's name. */
   words(value: number, load: NodeLoad): string
-  /** Of the worst value, where that is good enough. */
+  /** Describes the worst value when all values are acceptable. */
   fine(worst: number): string
-  /** Where nodes say how they are, and none has such a value. */
+  /** The text used when nodes report health data, but none reports this value. */
   readonly without: string
   readonly remedy: string
   readonly more?: readonly Remark[]
@@ -255,7 +255,10 @@ function ifNobodyTells(nodes: readonly Node[]): readonly Remark[] {
   return isAnyTelling ? [] : [watch('not known of any node', 'see nodes')]
 }
 
-/** Whether it says more than how busy it is, as release 0.1.0 does not, nor a worker in a very long list: all others have a certificate. */
+/**
+ * Whether the load includes health data, which always has the certificate's expiry. Release 0.1.0 reports none, and very long
+ * node lists omit it for workers.
+ */
 function isTelling({ certificateEnds }: NodeLoad): boolean {
   return certificateEnds !== undefined
 }
@@ -278,7 +281,7 @@ function watch(text: string, remedy: string): Remark {
   return { state: 'watch', text, remedy }
 }
 
-/** A line stays readable where hundreds of nodes are concerned. */
+/** The most nodes named in one line, so that it stays readable with hundreds of nodes. */
 const namedMax = 5
 
 function namesOf(nodes: readonly Node[]): string {
@@ -290,7 +293,7 @@ function listOf(texts: readonly string[]): string {
   return `${texts.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** Roughly, as people say it. */
+/** Formats a duration, rounded to one unit. */
 function span(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)} ms`
   if (ms < 2 * minuteMs) return `${Math.round(ms / 1_000)} s`

@@ -1,4 +1,4 @@
-/** What the exit code of a command says; `exitCodeHelp` is the same for people. */
+/** The exit codes of all commands. `exitCodeHelp` describes them for users. */
 export const exitCodes = {
   done: 0,
   failed: 1,

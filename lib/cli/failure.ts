@@ -1,12 +1,12 @@
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { CliWorld } from './world.js'
 
-/** What a program may ask of a failure: the code of the table in `base/errors`, or UNEXPECTED for what has none. */
+/** The error's code (see `base/errors`), or UNEXPECTED if it has none. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'UNEXPECTED'
 }
 
-/** A failure that the JSON on stdout names already: a second value would make both unreadable. */
+/** A failure that is already part of the JSON on stdout. Printing a second value would make the output invalid. */
 export class FailureInJson extends Error {
   override readonly name = 'FailureInJson'
 
@@ -15,7 +15,7 @@ export class FailureInJson extends Error {
   }
 }
 
-/** Says what went wrong: words on stderr, and as the one JSON value on stdout when JSON was asked for. */
+/** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
 export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json'): void {
   world.stderr.write(`✖ ${codeOf(error)}: ${messageOf(error)}\n`)
   const stack =

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander'
 import { parseDurationMs } from '../compose/duration.js'
 import { parseMemoryBytes } from '../compose/memory.js'
 
-/** Parsers of flag values: each refuses with what it expected; commander adds the flag's name. */
+/** Parsers of flag values. Each error states what was expected, and commander adds the flag's name. */
 
 export function count(text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text)
@@ -39,7 +39,7 @@ export function hostPort(text: string): string {
   throw new InvalidArgumentError('Expected HOST:PORT with a port up to 65535, as 127.0.0.1:7946 or 127.0.0.1:0 for a free port.')
 }
 
-/** As `hostPort`, or that it listens nowhere. */
+/** Like `hostPort`, but also accepts `none`. */
 export function listenAt(text: string): string {
   return text === 'none' ? text : hostPort(text)
 }
@@ -52,7 +52,7 @@ export function pair(text: string, before: Readonly<Record<string, string>> = {}
 
 export function pairOf(text: string): readonly [key: string, value: string] {
   const equals = text.indexOf('=')
-  // Nobody would keep it: what reads messages and files leaves it out, or refuses it.
+  // The decoders of messages and files would drop or refuse this key.
   if (text.startsWith('__proto__=')) throw new InvalidArgumentError('Expected another KEY than __proto__.')
   if (equals > 0) return [text.slice(0, equals), text.slice(equals + 1)]
   throw new InvalidArgumentError('Expected KEY=VALUE.')

@@ -1,6 +1,6 @@
 /**
- * Whether this process was started to outlive its terminal (`nohup`). Node sets every signal back to its default before any of our code runs,
- * so the process itself no longer shows that SIGHUP was ignored: it is read from what is left around it.
+ * Detects whether this process was started to outlive its terminal (`nohup`). Node resets signal dispositions before our code
+ * runs, so an ignored SIGHUP must be inferred from other evidence.
  */
 import { readFileSync } from 'node:fs'
 
@@ -15,8 +15,8 @@ export interface Traces {
 }
 
 /**
- * A parent that ignores SIGHUP hands that down. `nohup` itself is replaced by this process: shells name it in `_`, and where a terminal was
- * its stdin, that is a file which cannot be read.
+ * A child inherits an ignored SIGHUP from its parent. `nohup` replaces itself with this process but leaves two traces: shells
+ * name it in `_`, and it replaces a terminal on stdin with a write-only file.
  */
 export function outlivesTerminal({ own, parent, stdin, command }: Traces): boolean {
   const isNohup = command !== undefined && /(^|\/)nohup$/.test(command)
@@ -47,6 +47,6 @@ function textOf(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch {
-    return undefined // not Linux, or another user's
+    return undefined // not Linux, or another user's process
   }
 }

@@ -1,4 +1,4 @@
-/** Words that people bring from Docker and other tools, and what they are here. Nearly right spellings are commander's to suggest. */
+/** Maps commands known from Docker and other tools to skein's equivalents. commander handles misspellings. */
 
 const commands: ReadonlyMap<string, string> = new Map([
   ['delete', 'rm removes'],
@@ -28,7 +28,7 @@ const options: ReadonlyMap<string, string> = new Map([
   ['--user', 'tasks run as the user of their peer'],
 ])
 
-/** What else the message of a usage error should say, if anything. */
+/** A hint to add to a usage error, if there is one. */
 export function hintFor(message: string): string | undefined {
   const [, kind, word = ''] = /unknown (command|option) '([^'=]*)/.exec(message) ?? []
   return kind === undefined ? undefined : (kind === 'command' ? commands : options).get(word)

@@ -1,7 +1,7 @@
-/** What `skein up` says of its cluster while it runs: one line for each event that an operator looks for later. Pure. */
+/** Formats the journal of `skein up`: one line for each cluster event that matters to an operator. Pure. */
 import type { Change, Node, Task } from '../api/types.js'
 
-/** Undefined for a change that is nobody's trouble. */
+/** Returns undefined for a change that is not worth logging. */
 export function journalLine(change: Change): string | undefined {
   if (change.type !== 'set' && change.type !== 'removed') return undefined
   if (change.kind === 'node') return nodeLine(change)

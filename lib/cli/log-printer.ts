@@ -1,4 +1,4 @@
-/** Lines of tasks for people and for programs: a pipe gets the bytes that the task wrote, a terminal gets nothing that steers it but colours. */
+/** Prints task logs. A pipe receives the exact bytes. A terminal receives no control sequences except colours. */
 import type { LogLine } from '../api/types.js'
 import { hasColours } from './print.js'
 import type { CliWorld, TextSink } from './world.js'
@@ -12,7 +12,7 @@ const plainStyle = `${esc}[0m`
 
 export class LogPrinter {
   readonly #world: Pick<CliWorld, 'stdout' | 'stderr' | 'env'>
-  /** The task whose line goes on, where the last thing written was not a whole line. */
+  /** For each stream, the task whose last printed line is still incomplete. */
   readonly #open = new Map<Stream, string>()
 
   constructor(world: Pick<CliWorld, 'stdout' | 'stderr' | 'env'>) {
@@ -34,7 +34,7 @@ export class LogPrinter {
     else this.#open.delete(stream)
   }
 
-  /** Ends a line whose rest did not come. */
+  /** Terminates any incomplete line. */
   end(): void {
     for (const stream of [...this.#open.keys()]) this.#endLine(stream)
   }
@@ -49,18 +49,18 @@ function writeEach(sink: TextSink, parts: readonly (string | Uint8Array)[]): voi
 }
 
 /**
- * One line as a terminal may have it. Colours stay, and end with the line. Every other control character is shown as text: `^[` for ESC,
- * as `cat -v` does. Without colours their sequences are left out.
+ * Makes a line safe for a terminal. Colours are kept and reset at the end of the line, or removed if `colours` is false. Other
+ * control characters are shown as text, as `cat -v` does: `^[` for ESC.
  */
 export function forTerminal(line: string, colours: boolean): string {
-  const text = line.endsWith('\r') ? line.slice(0, -1) : line // a file with the line ends of Windows
+  const text = line.endsWith('\r') ? line.slice(0, -1) : line // Windows line endings
   const styles = text.match(style) ?? []
   const parts = text.split(style).map(visible)
   if (!colours || styles.length === 0) return parts.join('')
   return `${parts.map((part, index) => `${part}${styles[index] ?? ''}`).join('')}${plainStyle}`
 }
 
-/** Tabs are harmless. Those above U+007F are C1 controls, which some terminals obey as they do ESC and a letter. */
+/** Escapes control characters except tabs. This includes the C1 controls above U+007F, which some terminals obey. */
 function visible(text: string): string {
   return text.replace(/[^\P{Cc}\t]/gu, (character) => {
     const code = character.charCodeAt(0)

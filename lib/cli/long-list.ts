@@ -1,23 +1,25 @@
-/** Prints a list of any length as its items come: neither the items nor their text are held as a whole. */
+/** Prints a list of any length as its items arrive, without holding the whole list in memory. */
 import { abortable } from '../base/abort.js'
 import { FailureInJson, jsonFailure } from './failure.js'
 import { type Column, TableRows } from './print.js'
 import type { Session } from './session.js'
 
-/** Written at once, and in a table as wide as each other. Smaller pieces cost a call of the operating system each; larger ones only memory. */
+/**
+ * Size of one write. Table columns are aligned within a piece. Smaller pieces cost more system calls, larger ones more memory.
+ */
 const pieceCharacters = 64 * 1024
 
 export interface LongList<Item> {
   readonly columns: readonly Column<Item>[]
   readonly idOf: (item: Item) => string
-  /** The item as JSON has it. */
+  /** Converts an item to its JSON form. */
   readonly jsonOf: (item: Item) => object
 }
 
 /** Turns items into text, piece by piece. */
 interface Writer<Item> {
   add(item: Item): void
-  /** Characters that wait to be taken. */
+  /** The number of buffered characters. */
   readonly length: number
   take(): string
 }
@@ -42,7 +44,7 @@ export async function printLongList<Item extends { readonly version: number }>(
       writer.add(item)
       if (writer.length < pieceCharacters) continue
       output.part(writer.take())
-      // No faster than it is read: `less` stands still for as long as somebody looks.
+      // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'list')
     }
   } catch (error) {

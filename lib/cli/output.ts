@@ -11,7 +11,7 @@ export interface OutputOptions {
   readonly wide: boolean
 }
 
-/** Data goes to stdout, words go to stderr. With `json` stdout holds exactly one JSON value. */
+/** Data goes to stdout and messages go to stderr. With `json`, stdout holds exactly one JSON value. */
 export class Output {
   readonly options: OutputOptions
   readonly paint: Paint
@@ -23,7 +23,7 @@ export class Output {
     this.paint = paintFor(world.stdout, world.env)
   }
 
-  /** Words for people. */
+  /** Prints a message for the user on stderr. */
   say(text: string): void {
     this.#world.stderr.write(`${text}\n`)
   }
@@ -48,7 +48,7 @@ export class Output {
     else this.#text(`${this.options.quiet ? id : text}\n`)
   }
 
-  /** One of many lines as they come: a log line, an event. */
+  /** Prints one item of a stream, such as a log line or an event. */
   line(value: object, text: string): void {
     if (this.options.format !== 'table') this.#json(value)
     else this.#text(`${text}\n`)
@@ -60,12 +60,12 @@ export class Output {
     await this.#world.stderr.ready()
   }
 
-  /** An object for people to read whole: indented JSON in every format but `jsonl`. */
+  /** Prints a whole object as JSON, indented in every format except `jsonl`. */
   whole(value: object): void {
     this.#text(`${JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2)}\n`)
   }
 
-  /** A part of an answer that is longer than one should hold; the parts together are in the asked format. */
+  /** Prints one piece of a long answer. The caller is responsible for the format. */
   part(text: string): void {
     this.#text(text)
   }
@@ -93,11 +93,11 @@ export class Output {
 }
 
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
-  const bytes = this[key] // `value` is what a Buffer makes of itself: a list of numbers
+  const bytes = this[key] // `Buffer.toJSON` has already turned `value` into a list of numbers
   return bytes instanceof Uint8Array ? bytesAsJson(bytes) : value
 }
 
-/** Bytes are text where they are UTF-8, else base64 and say so. */
+/** Returns a string for valid UTF-8, otherwise `{ base64 }`. */
 export function bytesAsJson(bytes: Uint8Array): string | { readonly base64: string } {
   return isUtf8(bytes) ? new TextDecoder().decode(bytes) : { base64: Buffer.from(bytes).toString('base64') }
 }

@@ -7,7 +7,7 @@ export async function passphraseOf({ world }: Session): Promise<string> {
   return passphraseIn(world) ?? (await lineOfStdin(world, 'set SKEIN_PASSPHRASE, or give it on stdin'))
 }
 
-/** @param remedy for when there is none */
+/** @param remedy The advice to give if the line is empty. */
 export async function lineOfStdin(world: CliWorld, remedy: string): Promise<string> {
   if (world.isTyped) world.stderr.write('passphrase (it is seen as you type it): ')
   const [line = ''] = Buffer.from(await world.readStdin({ line: true }))

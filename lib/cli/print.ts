@@ -20,20 +20,20 @@ export type Paint = (tone: Tone, text: string) => string
 
 const lastColumnMin = 8
 
-/** Plain columns, two spaces apart, upper-case heads; the last column gives way when the terminal is narrow, none is hidden. */
+/** Formats a table with two spaces between columns. A narrow terminal truncates the last column; no column is hidden. */
 export function table<Item>(items: readonly Item[], columns: readonly Column<Item>[], options: TableOptions): string {
   const rows = new TableRows(columns, options)
   for (const item of items) rows.add(item)
   return rows.take()
 }
 
-/** A table in pieces, so that a long one need not be held. Rows that come later may widen a column, and are then not in line with earlier ones. */
+/** Formats a table in pieces, to bound memory. Later rows may widen a column and then do not align with earlier pieces. */
 export class TableRows<Item> {
   readonly #columns: readonly Column<Item>[]
   readonly #options: TableOptions
   readonly #widths: number[]
   #waiting: { readonly cells: readonly string[]; readonly tones: readonly Tone[] }[]
-  /** Characters of the rows that wait to be taken. */
+  /** The number of characters in the buffered rows. */
   length = 0
 
   constructor(columns: readonly Column<Item>[], options: TableOptions) {
@@ -53,7 +53,7 @@ export class TableRows<Item> {
     for (const cell of cells) this.length += cell.length
   }
 
-  /** The lines of all rows since the last call; those of the first call begin with the heads. */
+  /** Returns the rows added since the last call. The first call includes the header. */
   take(): string {
     const { width, paint } = this.#options
     const last = this.#widths.length - 1
@@ -74,7 +74,7 @@ export class TableRows<Item> {
   }
 }
 
-/** When it was created, as its age. */
+/** A column that shows the time since creation. */
 export function createdColumn(nowMs: number): Column<{ readonly createdAt: Date }> {
   return { head: 'CREATED', text: ({ createdAt }) => `${age(createdAt, nowMs)} ago` }
 }
@@ -100,7 +100,7 @@ export function paintFor(sink: TextSink, env: Readonly<Record<string, string | u
   return (tone, text) => painters[tone](text)
 }
 
-/** One line without control characters: what a task or a node says must not steer the terminal. */
+/** Replaces control characters with spaces, so that text from a task or a node cannot control the terminal. */
 export function printable(text: string): string {
   return text.replace(/\p{Cc}+/gu, ' ')
 }
@@ -109,7 +109,7 @@ export function printable(text: string): string {
 export function cut(text: string, room: number): string {
   let used = 0
   let at = 0
-  /** How much fits beside the sign that something is missing. */
+  /** The length of the longest prefix that leaves room for the ellipsis. */
   let end = 0
   for (const character of text) {
     used += widthOf(character)
@@ -166,7 +166,7 @@ export function memory(bytes: number): string {
   return `${Number(amount.toFixed(1))} ${units[unit]}`
 }
 
-/** As a flag takes it: `1m30s`, `500ms`. */
+/** Formats a duration in flag syntax: `1m30s`, `500ms`. */
 export function durationText(ms: number): string {
   if (ms === 0) return '0s'
   const units = [
@@ -185,7 +185,7 @@ export function durationText(ms: number): string {
   return text
 }
 
-/** As a flag takes it, and exactly: `64M`, `1500000`. */
+/** Formats a size in flag syntax, without rounding: `64M`, `1500000`. */
 export function memoryText(bytes: number): string {
   const units = ['', 'K', 'M', 'G', 'T']
   let amount = bytes
@@ -197,7 +197,7 @@ export function memoryText(bytes: number): string {
   return `${amount}${units[unit]}`
 }
 
-/** A command as a shell takes it. */
+/** Quotes a command for a shell. */
 export function commandText(words: readonly string[]): string {
   return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ')
 }

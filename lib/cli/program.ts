@@ -18,7 +18,7 @@ import { addUpCommand } from './commands/up.js'
 import { exitCodeHelp } from './exit-codes.js'
 import type { CliWorld } from './world.js'
 
-/** The whole command line, ready to parse; `finish` hears the exit code of the command that ran. */
+/** Builds the command-line parser. `finish` receives the exit code of the command that ran. */
 export function buildProgram(world: CliWorld, finish: (code: number) => void): Command {
   const program = new Command('skein')
     .description('Processes form a cluster and run services: Raft managers, replicated services, workers.')

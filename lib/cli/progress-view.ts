@@ -1,13 +1,13 @@
-/** How far changes are, as people see it on stderr: a redrawn block on a terminal, else a line for what runs, stops or cannot. */
+/** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
 import type { Progress } from '../api/types.js'
 import { waitingMessage } from '../model/task.js'
 import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
 import type { Session } from './session.js'
 
 export interface View {
-  /** @param name of the service or node that the progress is of */
+  /** @param name The name of the service or node. */
   show(name: string, progress: Progress): void
-  /** Nothing more is to come. */
+  /** Called after the last update. */
   end(): void
 }
 
@@ -15,25 +15,25 @@ const barWidthMax = 30
 const barWidthMin = 5
 /** Rows kept free around a redrawn block, so that it never scrolls. */
 const rowsAround = 4
-/** A process that takes longer to stop is named, so that nobody wonders what the command waits for. */
+/** A task that takes longer to stop is listed, so that the user sees what the command waits for. */
 const namedAfterMs = 2_000
 
-/** On the way to `running`; nobody has to act on them. */
+/** Transient states before `running`. They need no attention. */
 const passing: ReadonlySet<string> = new Set(['new', 'assigned', 'accepted', 'preparing', 'ready', 'starting'])
 
-/** What was said of one service or node. */
+/** What has already been printed for one service or node. */
 interface Said {
-  /** By slot. */
+  /** The printed states, by slot. */
   readonly slots: Map<number, Set<string>>
-  /** Slots that gave a reason. */
+  /** Slots that have reported a problem. */
   readonly troubled: Set<number>
-  /** Tasks that were named since they end slowly, or because nobody knows whether they end. */
+  /** Tasks already listed as slow to stop, or as being on a node that is down. */
   readonly named: Set<string>
   last: Progress
   cancelNaming: (() => void) | undefined
 }
 
-/** A line for each slot that runs, or does not and says why; of one that tries again and again each line once. */
+/** Prints a line when a slot runs or reports a problem. A slot that keeps retrying prints each distinct line once. */
 export class Lines implements View {
   readonly #session: Session
   readonly #said = new Map<string, Said>()
@@ -74,12 +74,12 @@ export class Lines implements View {
     const said = slots.get(slot) ?? new Set()
     slots.set(slot, said)
     if (passing.has(state) || why === waitingMessage) {
-      // An update replaces what runs: the next one is news.
+      // An update is replacing the running task, so print the next `running` again.
       if (!troubled.has(slot)) said.clear()
       return
     }
     if (state !== 'running') troubled.add(slot)
-    // The same reason on another node is the same reason.
+    // Do not repeat a reason just because the node differs.
     const news = `${state} ${state === 'running' ? node : why}`
     if (said.has(news)) return
     said.add(news)
@@ -125,7 +125,7 @@ export class Block implements View {
     const { stderr } = this.#session.world
     const room = Math.max(1, (stderr.rows ?? 24) - rowsAround)
     const columns = stderr.columns ?? 80
-    // What is under way is worth more of a small screen than what is done.
+    // Show unfinished items first, in case the screen is too small for all.
     const all = [...this.#shown].sort(([, a], [, b]) => Number(a.phase === 'converged') - Number(b.phase === 'converged'))
     const slotsEach = Math.max(0, Math.floor((room + 2) / all.length) - 2)
     const lines = all.slice(0, room).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))

@@ -5,20 +5,20 @@ import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'
 import type { Session } from './session.js'
 
-/** What is waited for, by the name that people know: a goal has an id. */
+/** A goal with its display name. The goal itself has only an id. */
 export interface Awaited {
   readonly name: string
   readonly goal: Goal
 }
 
-/** What came of it. */
+/** The result of waiting for one goal. */
 export interface Outcome {
   readonly name: string
-  /** undefined: it is done. */
+  /** Undefined on success. */
   readonly error: Error | undefined
   readonly running: number
   readonly desired: number
-  /** Names of tasks on nodes that are down: they were to stop, and nobody can say whether they have. */
+  /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
   readonly away: readonly string[]
   readonly tookMs: number
 }
@@ -40,7 +40,7 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
       awaited.map(({ goal }) => goal),
       limits,
     )) {
-      signal.throwIfAborted() // an end because of the signal is no failure of the goal
+      signal.throwIfAborted() // an abort is not a failure of the goal
       const { goal, state, progress } = followed
       const name = nameOf.get(keyOf(goal)) ?? keyOf(goal)
       if (progress !== undefined) view?.show(name, progress)
@@ -48,7 +48,7 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
       const error = state === 'failed' ? followed.error : undefined
       outcomes.set(keyOf(goal), outcomeOf(name, progress, error, Math.round(world.clock.now() - startMs)))
     }
-    signal.throwIfAborted() // a stream may end instead of failing when it is told to stop
+    signal.throwIfAborted() // an aborted stream may end without an error
   } catch (error) {
     if (signal.aborted) for (const each of awaited) if (!outcomes.has(keyOf(each.goal))) output.say(goesOn(each))
     throw error
@@ -59,11 +59,11 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
 }
 
 /**
- * Says what failed and throws the first failure, once all are over.
+ * Throws the first failure and prints the others.
  * @throws {SkeinError} ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED
  */
 export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes: readonly Outcome[]): void {
-  // What gave up for good decides the exit code: of the others some may still run.
+  // Exhausted restart attempts decide the exit code, because the other services may still converge.
   const gaveUp = (error: Error): boolean => isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED')
   const failures = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => Number(gaveUp(b)) - Number(gaveUp(a)))
   for (const error of failures)
@@ -111,7 +111,7 @@ function taskRef(task: unknown): string {
   return String(task)
 }
 
-/** It never started, and has written nothing. */
+/** A rejected task never started, so it has no logs. */
 function isRejected(task: unknown): boolean {
   return typeof task === 'object' && task !== null && 'observed' in task && task.observed === 'rejected'
 }

@@ -1,13 +1,10 @@
 import { type ReadFile, readAtMost } from '../compose/read-at-most.js'
 import type { Session } from './session.js'
 
-/** After this a command says what it waits for. */
+/** After this time the command prints which file it is waiting for. */
 const patienceMs = 2_000
 
-/**
- * How a command reads a file it was given, `-` being standard input: a pipe or a terminal is waited for, not in silence, and not beyond
- * Ctrl-C or `--timeout`.
- */
+/** Reads a file argument; `-` is stdin. Waiting for a pipe or a terminal prints a notice, and ends on Ctrl-C or `--timeout`. */
 export function fileReader({ world, output, signal }: Session): ReadFile {
   return async (file, bytesMax) => {
     const sayWaiting = (): void =>

@@ -5,8 +5,8 @@ import type { ErrorCode } from '../base/errors.js'
 export const noRestartHelps = 78
 
 /**
- * The directory, the join string or the program has to be changed first. Others pass by themselves: a port or a name is free again, a disk has
- * room, a clock is set.
+ * Errors that last until the directory, the join string or the program changes. Other errors may clear up by themselves: a port
+ * or a name becomes free, a disk gets space, a clock is set.
  */
 const lasting: readonly ErrorCode[] = [
   'ERR_SKEIN_BAD_JOIN_SECRET',

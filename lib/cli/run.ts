@@ -12,7 +12,7 @@ import type { CliWorld } from './world.js'
  */
 export async function runCli(argv: readonly string[], world: CliWorld): Promise<number> {
   const forced = deferred<ExitCode>()
-  /** What is written reaches nobody. */
+  /** Whether stdout is closed or unwritable. */
   let isUnread = false
   const forget = world.onSignal((signal, count) => {
     isUnread ||= signal === 'SIGPIPE' || signal === 'unwritable'
@@ -20,7 +20,7 @@ export async function runCli(argv: readonly string[], world: CliWorld): Promise<
   })
   try {
     const code = await Promise.race([runCommand(argv, world, () => isUnread), forced.promise])
-    // Who read it has read enough: nothing failed. What could not be written was said, and fails the process.
+    // A closed pipe is not a failure. Other write errors have already been reported and have set the process's exit code.
     return isUnread && code === exitCodes.interrupted ? exitCodes.done : code
   } finally {
     forget()
@@ -45,7 +45,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
       return code
     }
     if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version
-    // commander has put its words on stderr already.
+    // commander has already printed its message on stderr.
     const hint = hintFor(error.message)
     if (hint !== undefined) world.stderr.write(`(here: ${hint})\n`)
     const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
@@ -54,7 +54,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
   }
 }
 
-/** Read from the raw words, because a usage error comes before any flag is understood. */
+/** Scans the raw arguments, because a usage error can occur before the flags are parsed. */
 function wantsJson(argv: readonly string[]): boolean {
   const end = argv.indexOf('--')
   const flags = end < 0 ? argv : argv.slice(0, end)

@@ -9,7 +9,7 @@ import { FailureInJson } from './failure.js'
 import { type Format, Output } from './output.js'
 import type { CliWorld } from './world.js'
 
-/** Flags every command that asks a cluster has. */
+/** The flags of every command that contacts a cluster. */
 export interface SharedOptions {
   readonly connect?: string
   readonly dir?: string
@@ -20,11 +20,11 @@ export interface SharedOptions {
   readonly timeout?: number
 }
 
-/** The file a running peer leaves in its directory: where and as whom to reach it. */
+/** A running peer writes its address and the credentials to reach it into this file. */
 const controlFile = 'control.json'
-/** Calls and convergence keep the time limit themselves and say what was missing; the abort is for one that does not. */
+/** Calls enforce the time limit themselves, with better errors. The session aborts this much later, as a fallback. */
 const timeoutGraceMs = 500
-/** For work that was told to stop to say what became of it. */
+/** How long aborted work may take to report its outcome. */
 const stopGraceMs = 1_000
 
 /** One run of one command: its output, its time limit, and a connection once it asks for one. */
@@ -42,7 +42,7 @@ export class Session implements AsyncDisposable {
     this.world = world
     this.#startMs = world.clock.now()
     this.options = options
-    // As `skein up --join`: a command may follow logs for days.
+    // Hide the token from the process list, as `skein up --join` does. A command may follow logs for days.
     if (options.connect !== undefined) world.setTitle('skein')
     this.output = new Output(world, {
       format: options.format ?? 'table',
@@ -72,7 +72,7 @@ export class Session implements AsyncDisposable {
     return timeout === undefined ? undefined : Math.max(1, timeout - Math.round(this.world.clock.now() - this.#startMs))
   }
 
-  /** The options of one call: a command may be given more time than any call may. */
+  /** The options for one API call. The deadline is capped, because `--timeout` may exceed the limit for a call. */
   get call(): Call {
     const { remainingMs } = this
     return { signal: this.signal, ...(remainingMs === undefined ? {} : { deadlineMs: Math.min(remainingMs, deadlineMsMax) }) }
@@ -90,13 +90,13 @@ export class Session implements AsyncDisposable {
       return await this.world.connect(url, { signal: this.signal })
     } catch (error) {
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
-      // A peer that was killed leaves the file that names it.
+      // A killed peer leaves its control file behind.
       const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\``
       throw new SkeinError(error.code, words, error.detail, { cause: error })
     }
   }
 
-  /** The work's outcome; once stopped, the reason, at the latest a moment later even if the work does not listen. */
+  /** Awaits the work. After an abort, rejects with the abort reason within `stopGraceMs`, even if the work ignores the signal. */
   async untilStopped<T>(work: Promise<T>): Promise<T> {
     const stopped = deferred<never>()
     this.signal.addEventListener('abort', () => this.world.clock.after(stopGraceMs, () => stopped.reject(this.signal.reason)), {
@@ -112,22 +112,24 @@ export class Session implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelTimer()
     this.#forgetSignals()
-    const connected = await this.#connected?.catch(() => undefined) // a failed connection has been reported by who asked for it
+    // The caller of `cluster()` has already reported a failed connection.
+    const connected = await this.#connected?.catch(() => undefined)
     await connected?.[Symbol.asyncDispose]()
   }
 }
 
 /** The data directory the flags and the environment name, absolute. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function dataDir(world: CliWorld, options: Pick<SharedOptions, 'dir'>): string {
-  // Most likely from a variable that is not set: a peer would found a cluster wherever it is started.
+  // An empty value usually comes from an unset variable. The peer would found a cluster in the current directory.
   if (options.dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected a path, got ""', { option: 'dir', got: '' })
   return resolve(world.cwd, options.dir ?? nonEmpty(world.env.SKEIN_DIR) ?? '.skein')
 }
 
 /**
- * SKEIN_PASSPHRASE; undefined when it is not set. Set and empty it is most likely made from a variable that is not set: whoever means to have
- * sealed keys would have open ones. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * Returns SKEIN_PASSPHRASE, or undefined if it is not set. An empty value is refused: it usually comes from an unset variable,
+ * and would leave the keys unencrypted by accident.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
   const { SKEIN_PASSPHRASE: passphrase } = env
@@ -136,7 +138,7 @@ export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase', got: '' })
 }
 
-/** What was typed before what the environment says: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, then ./.skein. */
+/** Finds the cluster's URL, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
 async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
   const given = options.connect ?? (options.dir === undefined ? nonEmpty(world.env.SKEIN_CONNECT) : undefined)
   if (given !== undefined) return { url: given }

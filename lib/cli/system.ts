@@ -10,12 +10,12 @@ import type { CliSignal, CliWorld, TextSink } from './world.js'
 
 type Heard = Parameters<CliWorld['onSignal']>[0]
 
-/** npm passes a Ctrl-C on that the terminal has sent to everybody already: within this time it is the same one. */
+/** Signals within this time count as one, because npm forwards a Ctrl-C that the terminal has already delivered. */
 const sameSignalMs = 250
-/** Far more than any command takes: a flood on stdin is not read for ever. */
+/** Bounds the read of an endless stdin. No command needs nearly this much. */
 const stdinMaxBytes = 16 * 1024 * 1024
 
-/** The command line's real world. What is heavy is imported when a command first asks for it. */
+/** The real `CliWorld`. Heavy modules are imported when a command first needs them. */
 export function systemCliWorld(): CliWorld {
   const listeners = new Set<Heard>()
   let count = 0
@@ -29,21 +29,21 @@ export function systemCliWorld(): CliWorld {
   }
   process.on('SIGINT', () => hear('SIGINT'))
   process.on('SIGTERM', () => hear('SIGTERM'))
-  // The terminal was closed: left alone it would end this process at once, and its tasks with it. What `nohup` started goes on.
+  // By default SIGHUP would kill this process and its tasks at once. Stop gracefully instead, or ignore it under `nohup`.
   const goesOn = outlivesTerminal(tracesOfThisProcess())
   process.on('SIGHUP', () => (goesOn ? undefined : hear('SIGTERM')))
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // Nobody reads any more (`| head`): end as if told to, rather than die in the middle of a write.
+    // The reader has gone (`| head`). Stop as for a signal, instead of crashing in the middle of a write.
     if (error.code === 'EPIPE') {
       hear('SIGPIPE')
       return
     }
-    if (process.exitCode !== undefined) return // said already
+    if (process.exitCode !== undefined) return // already reported
     process.exitCode = exitCodes.failed
     process.stderr.write(`✖ the output could not be written: ${error.message}\n`)
     for (const heard of [...listeners]) heard('unwritable', count)
   })
-  process.stderr.on('error', () => undefined) // words nobody reads keep nothing from going on
+  process.stderr.on('error', () => undefined) // a broken stderr must not stop the command
   return {
     version: packageVersion(),
     pid: process.pid,
@@ -56,7 +56,7 @@ export function systemCliWorld(): CliWorld {
     },
     clock: systemClock,
     random: systemRandom,
-    isTyped: isatty(0), // asked of the stream, it would be opened, and others that read it hear of that
+    isTyped: isatty(0), // `process.stdin.isTTY` would open the stream, which affects its other readers
     readStdin: ({ line } = { line: false }) => readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line }),
     onSignal(heard) {
       listeners.add(heard)
@@ -69,7 +69,7 @@ export function systemCliWorld(): CliWorld {
   }
 }
 
-/** Ends this process. What was written must be out before: pipes may still hold it. Who does not want to wait for their reader says so again. */
+/** Flushes stdout and stderr, then exits. A further signal exits at once, without waiting for a slow reader. */
 export async function exitWith(code: number): Promise<never> {
   const beganMs = systemClock.now()
   const atOnce = (): void => {
@@ -77,7 +77,7 @@ export async function exitWith(code: number): Promise<never> {
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, atOnce)
   for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => stream.write('', resolve))
-  // Set where output was lost.
+  // `process.exitCode` is set if output could not be written.
   process.exit(code === exitCodes.done ? process.exitCode : code)
 }
 
@@ -85,7 +85,7 @@ function sinkOf(stream: NodeJS.WriteStream | WriteStream): TextSink {
   return {
     write: (text) => void stream.write(text),
     async ready() {
-      if (stream.writableNeedDrain) await once(stream, 'drain').catch(() => undefined) // nobody reads: told above
+      if (stream.writableNeedDrain) await once(stream, 'drain').catch(() => undefined) // the error listeners above handle it
     },
     get isTTY() {
       return stream.isTTY === true // undefined when it is a file or a pipe, whatever its type says

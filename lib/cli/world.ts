@@ -35,7 +35,7 @@ export interface DemoOptions {
   readonly keep: boolean
 }
 
-/** SIGPIPE: nobody reads what is written any more. `unwritable`: a full disk, say; it is on stderr already. */
+/** SIGPIPE: stdout's reader has gone. `unwritable`: another write error, such as a full disk, already reported on stderr. */
 export type CliSignal = 'SIGINT' | 'SIGTERM' | 'SIGPIPE' | 'unwritable'
 
 /** Everything the command line touches, so that a test can hand in its own. */
@@ -46,19 +46,19 @@ export interface CliWorld {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly stdout: TextSink
   readonly stderr: TextSink
-  /** What lists of processes show from now on in place of the command line. */
+  /** Replaces the command line shown in the process list. */
   setTitle(title: string): void
   readonly clock: Clock
   readonly random: Random
-  /** Somebody types what is read from stdin. */
+  /** Whether stdin is a terminal. */
   readonly isTyped: boolean
-  /** To its end, or to the end of its first line. */
+  /** Reads stdin to its end, or with `line` to the end of the first line. */
   readStdin(o?: { readonly line: boolean }): Promise<Uint8Array>
-  /** Calls `heard` at each signal with how many there were, until the returned function is called. */
+  /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
   onSignal(heard: (signal: CliSignal, count: number) => void): () => void
   connect(url: string, o: { readonly signal: AbortSignal }): Promise<Cluster & AsyncDisposable>
   createPeer(options: PeerOptions): Promise<PeerHandle>
-  /** False where a peer has no place but the disk for the key by which commands reach it: one with a passphrase leaves none. */
+  /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */
   hasMemory(): Promise<boolean>
   /** Resolves with the exit code. */
   runDemo(options: DemoOptions): Promise<number>

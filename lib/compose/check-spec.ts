@@ -5,7 +5,7 @@ import type { Field } from './fields.js'
 import { type Findings, type Note, pathTo } from './notes.js'
 import { entryOf, type Source, type SourceEntry } from './source.js'
 
-/** Where a part of a spec came from, by the longest beginning. */
+/** Maps a prefix of a spec path to the stack file key that it came from. */
 const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.resources.reserve.cpus', 'deploy.resources.reservations.cpus'],
   ['task.resources.reserve.memoryBytes', 'deploy.resources.reservations.memory'],
@@ -33,8 +33,9 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
 ]
 
 /**
- * The model names one mistake at a time: leave out the part it names and ask again, until it names nothing new.
- * @param named what could not be read: what the model misses there is no second mistake
+ * Collects all of the model's errors for a spec. The model reports one error at a time, so this removes the faulty part and
+ * validates again until nothing new appears.
+ * @param named Problems that were already reported. Errors at the same paths are not reported again.
  */
 export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings, named: readonly Note[]): void {
   const leftOut = new Set<string>()
@@ -70,7 +71,7 @@ function without(spec: ServiceSpec, part: string, key: string): ServiceSpec {
   const inner = parts[part]
   if (part === 'name') parts[part] = 'name'
   else if (typeof inner === 'object' && inner !== null) parts[part] = { ...inner, [key]: undefined }
-  return parts as unknown as ServiceSpec // the same object but for one part left out
+  return parts as unknown as ServiceSpec // the same object without one part
 }
 
 function lineAt(source: Source, path: string): number | undefined {

@@ -5,17 +5,17 @@ import type { StackConfig } from './load.js'
 /** What a deploy does with configs before it comes to the services. */
 export interface ConfigPlan<Current> {
   readonly create: readonly StackConfig[]
-  /** There with the same data and other labels; null takes one away. */
+  /** Existing configs with the same data but different labels. A null value removes a label. */
   readonly relabel: readonly { readonly current: Current; readonly labels: Readonly<Record<string, string | null>> }[]
-  /** There under the wished name with other data, which never change: nothing may be done until these are resolved. */
+  /** Existing configs with different data. Config data is immutable, so these block the deploy. */
   readonly differing: readonly Current[]
-  /** There, and not of this stack: as above. */
+  /** Existing configs that do not belong to this stack. These also block the deploy. */
   readonly taken: readonly Current[]
 }
 
 /**
- * Compares what configs there are with those a stack file brings along.
- * @param current Configs of the cluster, at least those with the wished names.
+ * Compares the cluster's configs with those that a stack file defines.
+ * @param current The cluster's configs, at least those with the desired names.
  */
 export function configPlan<Current extends StackConfig>(
   current: readonly Current[],

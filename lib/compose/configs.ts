@@ -1,4 +1,4 @@
-/** `configs:` of a stack file: what the cluster has already, and what a deploy brings in from files beside it or from the file itself. */
+/** Reads `configs:` of a stack file: external configs, and configs that a deploy creates from files or inline content. */
 import { resolve } from 'node:path'
 import { isSkeinError } from '../base/errors.js'
 import { checkLabels } from '../model/check-node.js'
@@ -14,11 +14,11 @@ import type { Variables } from './variables.js'
 
 /** A config that a deploy creates, before its data are read. */
 export interface WishedConfig {
-  /** In the cluster: `STACK_KEY`, or what `name` says. */
+  /** The name in the cluster: the value of `name`, or `STACK_KEY`. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
   readonly from: { readonly type: 'file'; readonly path: string } | { readonly type: 'text'; readonly text: string }
-  /** Where its data are spoken of, for what is wrong with them. */
+  /** The location of the key that gives the data, for error messages. */
   readonly at: Omit<Note, 'why'>
 }
 
@@ -82,7 +82,7 @@ function readConfig(
   return { name, config: origin && { name, labels: { ...labels, [namespaceLabel]: stack }, ...origin } }
 }
 
-/** Of the keys that say where data are. */
+/** Readers for the keys that give a config's data. */
 function originReaders({ dir, variables }: Context, take: (origin: Origin) => void, findings: Findings): Readers {
   const reader =
     (originOf: (text: string, at: Place) => Origin['from'] | undefined) =>
@@ -101,7 +101,7 @@ function originReaders({ dir, variables }: Context, take: (origin: Origin) => vo
   }
 }
 
-/** Undefined for what is external, and after a problem was noted. */
+/** The single source of a config's data. Undefined for an external config, or after recording a problem. */
 function onlyOrigin(
   field: Place,
   [origin, second]: readonly Origin[],
@@ -128,7 +128,7 @@ export function readConfigUses(field: Field, names: PayloadNames, findings: Find
   )
 }
 
-/** What the cluster would refuse, refused here, where the file is at hand. */
+/** Runs one of the cluster's validations locally, so that the error can name the file and line. */
 export function askModel(place: Place, check: () => unknown, findings: Findings): void {
   try {
     check()

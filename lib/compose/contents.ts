@@ -1,11 +1,11 @@
 import type { DecodedText } from './decode-text.js'
 
-/** A file that a stack file refers to. `isAbsent`: there is nothing of that name that could be read as a file. */
+/** A file that a stack file refers to, or why it is unreadable. `isAbsent` means that no file exists at that path. */
 export type Content = DecodedText | { readonly why: string; readonly isAbsent: boolean }
 
 /**
- * Files that a stack file refers to, by absolute path. Reading a stack is pure: what it lacks it notes in `wanted`, and whoever runs it
- * brings those files and reads the stack again.
+ * The files that a stack file refers to, by absolute path. Reading a stack is pure, so it only records missing files in `wanted`.
+ * The caller loads them and reads the stack again.
  */
 export class Contents {
   readonly wanted = new Set<string>()
@@ -15,7 +15,7 @@ export class Contents {
     this.#read = read
   }
 
-  /** Undefined when it has to be read first: then nothing that comes of this run counts. */
+  /** Returns undefined if the file is not loaded yet. The result of the current pass must then be discarded. */
   get(path: string): Content | undefined {
     const content = this.#read.get(path)
     if (content === undefined) this.wanted.add(path)

@@ -1,23 +1,20 @@
-/** A text file of a user: any encoding that the file itself marks is read right, and nothing is replaced in silence. */
+/** Decodes a user's text file according to its byte-order mark, and reports invalid bytes. */
 
 export interface DecodedText {
   /** Without its byte-order mark; line ends as in the file. */
   readonly text: string
-  /** Lines, from 1, with bytes that mean nothing in the file's encoding; each such byte is U+FFFD in `text`. */
+  /** The 1-based numbers of lines with invalid bytes. Each such byte is U+FFFD in `text`. */
   readonly damaged: ReadonlySet<number>
 }
 
-/** Said of a line in `damaged`, and of a text with a NUL. */
+/** The advice given for a file with an invalid encoding. */
 export const encodingRemedy = 'save the file as UTF-8, in the editor or with `iconv -f WINDOWS-1252 -t UTF-8`'
 
 const utf32 = { le: [0xff, 0xfe, 0, 0], be: [0, 0, 0xfe, 0xff] } as const
 const utf16 = { le: [0xff, 0xfe], be: [0xfe, 0xff] } as const
 const newline = 0x0a
 
-/**
- * The text of a file in UTF-8, or in what its byte-order mark says: UTF-8, UTF-16 or UTF-32.
- * UTF-16 without a mark is known by its NUL bytes where ASCII is expected.
- */
+/** Decodes UTF-8, or UTF-16 or UTF-32 if a byte-order mark indicates it. UTF-16 without a mark is recognised by its NUL bytes. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   for (const order of ['le', 'be'] as const) {
     if (beginsWith(bytes, utf32[order])) return decodeUtf32(bytes.subarray(4), order)
@@ -27,7 +24,7 @@ export function decodeText(bytes: Uint8Array): DecodedText {
   }
   const unmarked = orderWithoutMark(bytes)
   if (unmarked !== undefined) return decodeUtf16(bytes, unmarked)
-  const text = new TextDecoder('utf-8').decode(bytes) // leaves the mark out
+  const text = new TextDecoder('utf-8').decode(bytes) // strips the byte-order mark
   return { text, damaged: text.includes('\uFFFD') ? damagedLines(bytes) : new Set() }
 }
 
@@ -35,7 +32,7 @@ function beginsWith(bytes: Uint8Array, mark: readonly number[]): boolean {
   return mark.every((byte, index) => bytes[index] === byte)
 }
 
-/** Stack and env files begin with ASCII: in UTF-16 every second one of their first bytes is 0. */
+/** Stack and env files begin with ASCII, so in UTF-16 every second byte at the start is 0. */
 function orderWithoutMark(bytes: Uint8Array): 'le' | 'be' | undefined {
   if (bytes.length < 4 || bytes.length % 2 === 1) return undefined
   const [first, second, third, fourth] = bytes
@@ -72,7 +69,7 @@ function damagedLines(bytes: Uint8Array): ReadonlySet<number> {
     try {
       strict.decode(bytes.subarray(start, next))
     } catch {
-      lines.add(line) // the answer itself
+      lines.add(line) // the strict decoder throws on invalid UTF-8
     }
     start = next
   }

@@ -2,7 +2,7 @@ import { type Field, wrong } from './fields.js'
 import { type Findings, pathTo } from './notes.js'
 import { isNothing, type Source } from './source.js'
 
-/** Every entry under a key of the top level, wherever in the file that stands: services before it may refer to it. */
+/** The entries under a top-level key. They are read first, because services earlier in the file may refer to them. */
 export function definitionsOf(
   root: Source,
   key: 'secrets' | 'configs' | 'networks',

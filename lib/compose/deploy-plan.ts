@@ -12,21 +12,21 @@ export interface DeployPlan<Current> {
   readonly unchanged: readonly Current[]
   /** Services of the stack its file no longer names; empty without `prune`. */
   readonly remove: readonly Current[]
-  /** Names the file wants that a service outside the stack holds: nothing may be done until these are resolved. */
+  /** Services outside the stack that have a name the file needs. These block the deploy. */
   readonly taken: readonly Current[]
 }
 
 /**
- * Compares what a stack is with what its file wishes. Two specs are equal when they resolve to the same, so defaults written out change
- * nothing, and neither does another order of lists that have none. A file that says nothing of `replicas` leaves their number alone.
- * @param current Services of the cluster, at least those of the stack.
+ * Compares a stack's current services with the desired ones. Specs are compared after resolving, so explicit defaults and the
+ * order of unordered lists make no difference. If the file omits `replicas`, the current count stays.
+ * @param current The cluster's services, at least those of the stack.
  */
 export function deployPlan<Current extends { readonly name: string; readonly spec: ServiceSpec }>(
   current: readonly Current[],
   wished: {
     readonly name: string
     readonly services: readonly ServiceSpec[]
-    /** Names of services that the file holds and that are left as they are: their profiles are not active. */
+    /** Services in the file whose profiles are not active. They are left unchanged. */
     readonly leftOut?: readonly string[]
   },
   { prune = false }: { readonly prune?: boolean } = {},
@@ -50,7 +50,7 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
   return { create, update, unchanged, remove: prune ? orphans : [], taken }
 }
 
-/** The wished spec, with what a file leaves open as it is now: the number of replicas, and the order of lists that have none. */
+/** The desired spec, with the current replica count if the file gives none, and the current order of unordered lists. */
 function keepingUnsaid(current: ServiceSpec, wished: ServiceSpec): ServiceSpec {
   const { task, placement, mode = current.mode } = wished
   const networks = inOrderOf(current.task.networks, task.networks)
@@ -65,7 +65,7 @@ function keepingUnsaid(current: ServiceSpec, wished: ServiceSpec): ServiceSpec {
   }
 }
 
-/** The list that is there when both hold the same: a task would be replaced for another order. */
+/** Returns `current` if both lists have the same items, because a changed order would replace the tasks. */
 function inOrderOf<Item>(current: readonly Item[] | undefined, wished: readonly Item[] | undefined): readonly Item[] | undefined {
   const sorted = (items: readonly Item[]): readonly string[] => items.map((item) => JSON.stringify(item)).sort()
   return current !== undefined && wished !== undefined && isDeepStrictEqual(sorted(current), sorted(wished)) ? current : wished

@@ -3,8 +3,8 @@ const part = /(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g
 const whole = /^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+$/
 
 /**
- * Milliseconds of a duration as compose writes it (`1m30s`, `500ms`, `0`), or undefined if it is none.
- * Fractions of a millisecond are rounded up: a wish for a delay never becomes no delay.
+ * Parses a Compose duration (`1m30s`, `500ms`, `0`) into milliseconds, or returns undefined if it is invalid. Fractions of a
+ * millisecond are rounded up, so that a short delay does not become zero.
  */
 export function parseDurationMs(text: string): number | undefined {
   if (text === '0') return 0

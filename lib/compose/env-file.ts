@@ -5,7 +5,7 @@ import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './
 
 export interface EnvFile {
   readonly vars: Readonly<Record<string, string>>
-  /** What could not be understood, with lines from 1. */
+  /** Parse errors, with 1-based line numbers. */
   readonly problems: readonly EnvNote[]
 }
 
@@ -17,24 +17,24 @@ export interface EnvNote {
 /** One variable of a file. */
 export interface EnvVariable {
   readonly name: string
-  /** Where it begins, from 1. */
+  /** The 1-based line on which the assignment begins. */
   readonly line: number
-  /** Undefined with a problem, and for a key without a value that the environment does not have either. */
+  /** Undefined if there is a problem, or if the key has no value here or in the environment. */
   readonly value: string | undefined
-  /** Matters only to somebody who uses the variable. */
+  /** Why the value is invalid. This is an error only if the variable is used. */
   readonly problem?: string
-  /** Variables that its value names and nobody has set: each became the empty text. */
+  /** Unset variables that the value refers to. Each became the empty string. */
   readonly unset: readonly string[]
 }
 
 export interface EnvText {
-  /** Of several with one name the last that has a value or a problem. */
+  /** Variables by name. Among duplicates, the last one with a value or a problem wins. */
   readonly variables: ReadonlyMap<string, EnvVariable>
   /** Lines that name no variable. */
   readonly unreadable: readonly EnvNote[]
 }
 
-/** A value as it stands in the file; `inherited`: the key stands alone. */
+/** A value as written in the file. `inherited` is a key without a value. */
 type Raw =
   | { readonly kind: 'inherited' }
   | { readonly kind: 'literal' | 'interpolated'; readonly text: string }
@@ -43,14 +43,14 @@ type Raw =
 interface Assignment {
   readonly name: string
   readonly line: number
-  /** Where the file goes on. */
+  /** The offset of the end of the assignment. */
   readonly end: number
   readonly raw: Raw
 }
 
 // Letters of any script, and the characters that Compose allows besides: a program may read names that no shell can set.
 const keyForm = /^\s*(?:export\s+)?([\p{L}\p{N}_.\-[\]]+)[^\S\n]*(?:([=:])|(?:#.*)?$)/u
-/** `'C:\data\'`: the last backslash belongs to the value, for nothing else closes the quote. */
+/** Matches a Windows path such as `'C:\data\'`, whose last backslash does not escape the quote. */
 const pathForm = /^'([^']*\\)'\s*(?:#.*)?$/
 const escapeForm = /\\(?:([abfnrtv"\\$])|0([0-3][0-7]{2}))/g
 const escapes: Readonly<Record<string, string>> = {
@@ -63,12 +63,12 @@ const escapes: Readonly<Record<string, string>> = {
   v: '\v',
   '"': '"',
   '\\': '\\',
-  $: '$$', // which the interpolation makes a dollar sign
+  $: '$$', // interpolation turns this into one dollar sign
 }
 
 /**
- * Reads `KEY=VALUE`, `KEY: VALUE` and `export KEY=VALUE`. Where a value uses a variable, `env` goes before the lines above.
- * Text after ` #` is a comment. `'…'` is taken as it is, `"…"` with escapes; both may go over several lines.
+ * Reads `KEY=VALUE`, `KEY: VALUE` and `export KEY=VALUE`. In interpolation, `env` takes precedence over earlier lines. Text after
+ * ` #` is a comment. `'…'` is literal and `"…"` has escapes. Both may span several lines.
  * @see Docker's documentation, "Syntax for environment files in Docker Compose"
  */
 export function readEnvText({ text: given, damaged }: DecodedText, env: Environment | LookUp): EnvText {
@@ -97,7 +97,7 @@ export function readEnvText({ text: given, damaged }: DecodedText, env: Environm
 }
 
 /**
- * Reads the format `raw` of an `env_file`: what stands after the first `=` is the value as it is, with quotes, `#` and `$`.
+ * Reads the `raw` format of an `env_file`. Everything after the first `=` is the value, including quotes, `#` and `$`.
  * @see Compose specification, `env_file`: `format`
  */
 export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp): EnvText {
@@ -116,7 +116,7 @@ export function readRawEnvText({ text, damaged }: DecodedText, outside: LookUp):
   return { variables, unreadable }
 }
 
-/** The same as plain values; everything that is wrong is named, in the file's order. */
+/** Like `readEnvText`, but returns plain values and all problems in file order. */
 export function parseEnvFile(text: string, env: Environment): EnvFile {
   const read = readEnvText({ text: text.replace(/^\uFEFF/, ''), damaged: new Set() }, env)
   return { vars: valuesOf(read), problems: problemsOf(read) }
@@ -134,7 +134,7 @@ export function problemsOf({ variables, unreadable }: EnvText): readonly EnvNote
   return [...ofVariables, ...unreadable].sort((a, b) => a.line - b.line)
 }
 
-/** A key that stands alone takes nothing away from a value above it. */
+/** Stores a variable. A key without a value does not erase an earlier value. */
 function keep(found: EnvVariable, variables: Map<string, EnvVariable>): void {
   const isEmpty = found.value === undefined && found.problem === undefined
   if (!isEmpty || !variables.has(found.name)) variables.set(found.name, found)

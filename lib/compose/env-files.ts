@@ -10,7 +10,7 @@ import type { SourceEntry, SourceScalar } from './source.js'
 /** A variable as an entry of `environment`. */
 type Variable = SourceEntry & { readonly value: SourceScalar }
 
-/** Their variables as entries of `environment`; a later file wins. */
+/** Returns the variables of the files as entries of `environment`. A later file wins. */
 export function readEnvFiles(field: Field, dir: string, reading: Reading): readonly Variable[] {
   const { source, path } = field
   const items = source.kind === 'list' ? source.items : [source]
@@ -66,7 +66,7 @@ function readEnvFile(
   return entriesOf(found, basename(file), at, findings)
 }
 
-/** Every variable of the file is used, so everything that is wrong in it refuses the stack. */
+/** The service uses every variable of the file, so any problem in the file makes the stack invalid. */
 function entriesOf(
   { variables, unreadable }: EnvText,
   file: string,

@@ -5,7 +5,7 @@ import { nearest } from './nearest.js'
 import { type Findings, pathTo } from './notes.js'
 import { isNothing, type Source } from './source.js'
 
-/** A value of the file with where it stands. Every reader returns undefined after noting a problem. */
+/** A value with its location in the file. Every reader returns undefined after recording a problem. */
 export interface Field {
   readonly path: string
   readonly line: number
@@ -15,8 +15,8 @@ export interface Field {
 export type Readers = Readonly<Record<string, (field: Field) => void>>
 
 /**
- * Reads a map: each honoured key by its reader, keys the specification knows are reported, anything else refuses the file.
- * `x-` keys belong to whoever wrote them, but for `x-skein-`, which is ours.
+ * Reads a map by calling the reader of each honoured key. Other keys of the specification are reported, and unknown keys are
+ * errors. Extension keys (`x-`) are ignored, except `x-skein-`.
  */
 export function readMap(field: Field, honoured: Readers, known: KnownKeys, findings: Findings): void {
   if (field.source.kind !== 'map') {
@@ -27,7 +27,7 @@ export function readMap(field: Field, honoured: Readers, known: KnownKeys, findi
     const child = { path: pathTo(field.path, key), line, source: value }
     if (Object.hasOwn(honoured, key)) honoured[key]?.(child)
     else if (Object.hasOwn(known, key)) {
-      // Nothing after the key asks for nothing.
+      // An empty key requests no feature, so there is nothing to report.
       if (!isNothing(value)) findings.notHonoured.push({ path: child.path, line, why: known[key] as string })
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
       const meant = nearest(key, [...Object.keys(honoured), ...Object.keys(known)])
@@ -59,21 +59,21 @@ export function readTexts(field: Field, findings: Findings): readonly string[] |
   return texts.length === field.source.items.length ? texts : undefined
 }
 
-/** Also as a text, because `${EXTERNAL}` becomes one, and as the older YAML writes it: `yes`, `off`. */
+/** Reads a boolean. Accepts strings, because `${EXTERNAL}` yields one, and the YAML 1.1 forms such as `yes` and `off`. */
 export function readFlag(field: Field, findings: Findings): boolean | undefined {
   const text = field.source.kind === 'scalar' ? field.source.text.toLowerCase() : ''
   if (['true', 'yes', 'on'].includes(text)) return true
   return ['false', 'no', 'off'].includes(text) ? false : wrong(field, 'true or false', findings)
 }
 
-/** For keys that may stand there with nothing after them, as when all below was commented out. */
+/** Wraps a reader to skip an empty key, such as a key whose children are all commented out. */
 export function unlessNothing(read: (field: Field) => void): (field: Field) => void {
   return (field) => {
     if (!isNothing(field.source)) read(field)
   }
 }
 
-/** A whole number from 0; also as a text, because `${REPLICAS}` becomes one. */
+/** Reads a non-negative integer. Accepts strings, because `${REPLICAS}` yields one. */
 export function readCount(field: Field, findings: Findings): number | undefined {
   const { source } = field
   const text = source.kind === 'scalar' && typeof source.value !== 'boolean' ? source.text : ''
@@ -99,8 +99,8 @@ export function readCpus(field: Field, findings: Findings): number | undefined {
 }
 
 /**
- * A map `KEY: value` or a list of `KEY=value`. A key without a value is given to `missing`, whose undefined leaves it out.
- * Numbers and booleans are taken as written.
+ * Reads a map `KEY: value` or a list of `KEY=value`. `missing` supplies the value for a key without one, or returns undefined to
+ * omit the key. Numbers and booleans are taken as written.
  */
 export function readPairs(
   field: Field,
@@ -133,7 +133,7 @@ export function readPairs(
   return Object.fromEntries(pairs)
 }
 
-/** One of the words; a near miss is named. */
+/** Reads one of `choices`. The error for a near miss suggests the closest choice. */
 export function readChoice<Choice extends string>(
   field: Field,
   choices: readonly Choice[],

@@ -1,8 +1,8 @@
 /**
- * compose: a stack file becomes service specs, or one message that names everything wrong with it.
+ * compose: turns a stack file into service specs, or into one error that lists all its problems.
  *
  * May import: base, model. Must never know: clusters, peers, how a spec is carried out.
- * Pure but for `load.ts` and `load-env-file.ts`, which read the stack's files, what they refer to, and the files of `--env-file`.
+ * Pure except `load.ts` and `load-env-file.ts`, which read stack files, the files they refer to, and `--env-file`.
  * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
  */

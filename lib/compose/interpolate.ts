@@ -1,9 +1,9 @@
 import { unreachable } from '../base/assert.js'
 
-/** What variables are looked up in. */
+/** The values of variables, by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** The same as a function; it may refuse the text that uses the variable, by throwing a `Refusal`. */
+/** Looks up a variable. May throw a `Refusal` to reject the text that uses the variable. */
 export type LookUp = (name: string) => string | undefined
 
 /** Why a text cannot be interpolated. */
@@ -40,7 +40,7 @@ export function interpolate(text: string, variables: Environment | LookUp): Inte
   }
 }
 
-/** Only what was set: every object also has a `constructor`. */
+/** Reads own properties only, so that inherited names such as `constructor` are not variables. */
 export function valueIn(env: Environment, name: string): string | undefined {
   return Object.hasOwn(env, name) ? env[name] : undefined
 }

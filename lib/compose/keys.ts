@@ -1,6 +1,6 @@
 /**
- * The keys the Compose specification knows and this version does not carry out, each with what to do instead where there is something.
- * A key in neither these lists nor the honoured ones is a mistake and refuses the file.
+ * Keys of the Compose specification that this version does not honour, with an alternative where one exists. A key that is
+ * neither listed here nor honoured is an error.
  */
 export type KnownKeys = Readonly<Record<string, string>>
 

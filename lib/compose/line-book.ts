@@ -6,7 +6,7 @@ export class LineBook {
   readonly #files: { readonly file: string; readonly linesBefore: number }[] = []
   #lines = 0
 
-  /** Returns how many lines stand before those of this text. */
+  /** Adds a file and returns the number of lines before it. */
   add(file: string, text: string): number {
     const linesBefore = this.#lines
     this.#files.push({ file, linesBefore })

@@ -4,7 +4,7 @@ import { type EnvNote, problemsOf, readEnvText, valuesOf } from './env-file.js'
 import type { Environment } from './interpolate.js'
 import { type ReadFile, readAtMost, whyUnreadable } from './read-at-most.js'
 
-/** Far more than the environment of a process may be. */
+/** Far above the size limit of a process's environment. */
 export const envFileBytesMax = 4 * 1024 * 1024
 
 /**
@@ -34,7 +34,7 @@ function warningsOf({ variables }: ReturnType<typeof readEnvText>): readonly Env
   )
 }
 
-/** Most often a password with a dollar sign in it. */
+/** The usual cause is a password with a dollar sign in it. */
 function unsetWords(name: string): string {
   return `the variable ${name} is not set; the empty text was used. For a dollar sign write $$, or the value in single quotes`
 }

@@ -21,13 +21,13 @@ export interface LoadStackOptions {
   readonly stack: string
   /** Variables for `${NAME}`; they win over the `.env` in the stack's directory. Default none. */
   readonly env?: Environment
-  /** Absolute; relative names start here, and so do the paths in a stack that is read from a pipe. Default: the process's. */
+  /** The absolute base for relative file names, and for paths in a stack read from a pipe. Default: `process.cwd()`. */
   readonly cwd?: string
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile
 }
 
-/** A config that a deploy brings into the cluster. */
+/** A config that a deploy creates. */
 export interface StackConfig {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -40,15 +40,15 @@ export interface Stack {
   /** Absolute path of the first file; `-` for standard input. */
   readonly file: string
   readonly services: readonly ServiceSpec[]
-  /** Those that the file brings along; what is external is not here. */
+  /** The configs that the stack defines, without external ones. */
   readonly configs: readonly StackConfig[]
-  /** Networks of the file that its services use and that are not `external`: made before the services if the cluster lacks them. */
+  /** The non-external networks that the services use. A deploy creates missing ones before the services. */
   readonly networks: readonly StackNetwork[]
-  /** Names in the cluster of services that the files hold and whose `profiles` are not active: nothing is done with them. */
+  /** The cluster names of services whose `profiles` are not active. A deploy leaves them unchanged. */
   readonly leftOut: readonly string[]
   /** Keys of the Compose specification this version does not carry out, in the file's order. */
   readonly notHonoured: readonly Note[]
-  /** True but perhaps surprising: unset variables, limits that are only recorded. */
+  /** Valid but possibly surprising input, such as unset variables or limits that are not enforced. */
   readonly warnings: readonly Note[]
 }
 
@@ -96,7 +96,7 @@ export async function loadStack(
 const readFileOrStdin: ReadFile = (file, bytesMax) =>
   file === standardInput ? readStreamAtMost(process.stdin, bytesMax) : readAtMost(file, bytesMax)
 
-/** Reads the texts again and again, each time with the files that were missing. */
+/** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
 async function readWhole(
   texts: readonly StackText[],
   { stack, dir, env, read }: Required<Omit<LoadStackOptions, 'cwd'>> & { readonly dir: string },
@@ -117,7 +117,7 @@ async function readContent(path: string, read: ReadFile): Promise<Content> {
     if (bytes.length <= envFileBytesMax) return decodeText(bytes)
     return { why: `is larger than ${envFileBytesMax} bytes`, isAbsent: false }
   } catch (error) {
-    // A directory `.env` holds a Python environment.
+    // A directory counts as absent, because `.env` is often a Python virtual environment.
     const isAbsent = ['ENOENT', 'ENOTDIR', 'EISDIR'].includes(String(codeOf(error)))
     return { why: `cannot be read (${whyUnreadable(error)})`, isAbsent }
   }

@@ -1,9 +1,9 @@
-/** Several stack files as one, as Docker's `stack deploy -c a -c b` merges them: a later file adds to the ones before, and wins. */
+/** Merges stack files as Docker's `stack deploy -c a -c b` does: a later file extends and overrides earlier ones. */
 import { entryOf, isNothing, type Source, type SourceEntry, type SourceMap } from './source.js'
 
-/** Lists that are one value: of a command no part stays. */
+/** Lists that a later file replaces as a whole. */
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test'])
-/** Lists of uses, of which a later one of the same source takes the place. */
+/** Lists in which a later item replaces an earlier item with the same source. */
 const uses: ReadonlySet<string> = new Set(['secrets', 'configs'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
 const pairs: ReadonlySet<string> = new Set([
@@ -16,10 +16,10 @@ const pairs: ReadonlySet<string> = new Set([
   'networks',
   'depends_on',
 ])
-/** Definitions at the top level: each is one value. */
+/** Top-level sections in which a later definition replaces an earlier one as a whole. */
 const definitions: ReadonlySet<string> = new Set(['networks', 'volumes', 'secrets', 'configs'])
 
-/** Two stack files; both are maps. Associative. */
+/** Merges two stack files. The operation is associative. */
 export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
   return mergeMaps(base, over, (key, first, second) => {
     if (isNothing(second)) return first
@@ -29,12 +29,12 @@ export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
   })
 }
 
-/** Two definitions of one service, also for `extends`. */
+/** Merges two definitions of one service. `extends` uses this too. */
 export function mergeServices(_name: string, base: Source, over: Source): Source {
   return base.kind === 'map' && over.kind === 'map' ? mergeMaps(base, over, mergeValues) : over
 }
 
-/** What is left when there is nothing more to merge: without what `!reset` took away. */
+/** Removes the entries tagged `!reset`. Call it after the last merge. */
 export function withoutResets(root: SourceMap): SourceMap {
   const done = new Map<SourceMap, SourceMap>() // an anchor is one object, however often it is used
   const visit = (source: SourceMap): SourceMap => {
@@ -62,7 +62,7 @@ function mergeMaps(base: SourceMap, over: SourceMap, merge: Merge): SourceMap {
 
 function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): SourceEntry {
   if (over.merge !== undefined) return over
-  // What was taken away stays so for the files before it, whatever is added now.
+  // A reset must still hide the values of earlier files when a later file sets the key again.
   if (base.merge === 'reset') return isNothing(over.value) ? base : { ...over, merge: 'override' }
   return { ...over, value: merge(over.key, base.value, over.value), ...(base.merge !== undefined && { merge: base.merge }) }
 }
@@ -86,12 +86,12 @@ function mergeValues(key: string, base: Source, over: Source): Source {
   return { ...base, items: [...kept, ...over.items] }
 }
 
-/** Nothing takes the place of something, and neither does an empty list; `!reset` does. */
+/** An empty value or an empty list does not override an earlier value. Only `!reset` clears it. */
 function isEmpty(source: Source): boolean {
   return isNothing(source) || (source.kind === 'list' && source.items.length === 0)
 }
 
-/** `[A=1, B]` as `{A: 1, B: }`; undefined for what is no list of such texts, which is named when the result is read. */
+/** Converts `[A=1, B]` to `{A: 1, B: }`. Returns undefined for invalid input, which the field's reader reports later. */
 export function asMap(source: Source): SourceMap | undefined {
   if (source.kind === 'map') return source
   if (source.kind !== 'list') return undefined

@@ -1,4 +1,4 @@
-/** `networks:` of a stack file: names of networks that the cluster has, and of those that the stack brings along. */
+/** Reads `networks:` of a stack file: external networks, and networks that the stack defines. */
 import { definitionsOf } from './definitions.js'
 import { namespaceLabel } from './deploy-plan.js'
 import { type Field, readMap, readPairs, readTexts, unlessNothing, wrong } from './fields.js'
@@ -7,19 +7,19 @@ import { type Findings, pathTo } from './notes.js'
 import { readDefinition } from './payloads.js'
 import { isNothing, type Source } from './source.js'
 
-/** A network the stack brings along: made when the cluster does not have it yet. */
+/** A network that the stack defines. A deploy creates it if it does not exist. */
 export interface StackNetwork {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** Name in the file → the network's name in the cluster, and what to make it with unless the cluster is to have it. */
+/** Maps a name in the file to the name in the cluster. `brought` is undefined for an external network. */
 export type StackNetworks = ReadonlyMap<string, { readonly name: string; readonly brought: StackNetwork | undefined }>
 
-/** The one network every cluster has: a service may name it, and a file need not. */
+/** Every cluster has this network, so a service may use it without a definition. */
 const always = 'default'
 
-/** The top-level key, wherever in the file it stands: services before it may refer to it. */
+/** Reads the top-level `networks` key. Services earlier in the file may refer to it. */
 export function readStackNetworks(root: Source, stack: string, findings: Findings): StackNetworks {
   const networks = new Map([[always, { name: always, brought: undefined as StackNetwork | undefined }]])
   for (const field of definitionsOf(root, 'networks', findings)) {
@@ -39,7 +39,7 @@ function readNetwork(
       labels = readPairs(child, () => '', findings) ?? {}
     }),
   }
-  const { name: given, isExternal } = isNothing(field.source) // as the specification allows
+  const { name: given, isExternal } = isNothing(field.source) // the specification allows an empty definition
     ? { name: undefined, isExternal: false }
     : readDefinition(field, readers, findings, knownNetworkKeys)
   if (isExternal) return { name: given ?? field.key, brought: undefined }

@@ -1,4 +1,4 @@
-/** Something to say about one place of a stack file. */
+/** A message about one location in a stack file. */
 export interface Note {
   /** Key path: `services.web.deploy.replicas`, `services.web.command[2]`. */
   readonly path: string
@@ -9,13 +9,13 @@ export interface Note {
   readonly file?: string
 }
 
-/** Everything found while reading one file: reading goes on after a problem, so that one run names them all. */
+/** All notes on a stack. Reading continues after a problem, so that one run reports every problem. */
 export interface Findings {
-  /** Any of these refuses the file. */
+  /** Errors that make the file invalid. */
   readonly problems: Note[]
   /** Keys of the Compose specification this version does not carry out. */
   readonly notHonoured: Note[]
-  /** True but perhaps surprising. */
+  /** Valid but possibly surprising input. */
   readonly warnings: Note[]
 }
 

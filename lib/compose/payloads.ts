@@ -1,4 +1,4 @@
-/** What `secrets:`, `configs:` and `networks:` of a stack file have in common: what a definition says; and uses of the first two in services. */
+/** Shared readers for the definitions of secrets, configs and networks, and for a service's uses of secrets and configs. */
 import { type Field, type Readers, readFlag, readMap, readText, wrong } from './fields.js'
 import { type KnownKeys, knownNowhere, knownPayloadUseKeys } from './keys.js'
 import { type Findings, pathTo } from './notes.js'
@@ -8,13 +8,13 @@ export type PayloadsKey = 'secrets' | 'configs'
 /** Name in the file → name in the cluster. */
 export type PayloadNames = ReadonlyMap<string, string>
 
-/** What a definition says of the cluster: whether it is there already, and under which name. */
+/** A definition's name in the cluster, and whether the object must already exist there. */
 export interface Definition {
   readonly name: string | undefined
   readonly isExternal: boolean
 }
 
-/** Reads a definition, other keys than `external` and `name` by `more`. `external: {name: NAME}` is the older way to write both. */
+/** Reads `external` and `name`, and other keys with `more`. `external: {name: NAME}` is the older syntax for both. */
 export function readDefinition(field: Field, more: Readers, findings: Findings, known: KnownKeys = knownNowhere): Definition {
   let name: string | undefined
   let isExternal = false

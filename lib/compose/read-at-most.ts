@@ -5,20 +5,20 @@ import { isatty, ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
 import { messageOf } from '../base/errors.js'
 
-/** Reads the first bytes of a file: all of it, if it is not longer. */
+/** Reads at most `bytesMax` bytes from the start of a file. */
 export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
 
 const newline = 0x0a
 
-// By number: the stream of a pipe closes what it reads, and a handle would close it once more.
+// These use raw descriptors: a pipe's stream closes its descriptor, and a `FileHandle` would close it a second time.
 const [opened, stats, bytesOf, closed] = [promisify(open), promisify(fstat), promisify(read), promisify(close)]
 
 /**
- * The first bytes of a file; one without an end (a device, a pipe that never closes its flood) is not read further. A pipe and a
- * terminal are waited for, a pipe for its first writer too, until they end or the signal fires. Rejects with what the system says.
+ * Reads at most `bytesMax` bytes, so an endless device or pipe is safe. Waits for a pipe or a terminal until it ends or the
+ * signal fires, even if the pipe has no writer yet. Rejects with the system's error.
  */
 export async function readAtMost(file: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array> {
-  // A pipe nobody writes to, or a device with nothing to say, would block a thread, and the end of the process waits for its threads.
+  // Without O_NONBLOCK an idle pipe or device would block a pool thread, and the process could not exit.
   const fd = await opened(file, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0)) // Windows has no such flag
   let stream: Readable | undefined
   try {
@@ -30,7 +30,7 @@ export async function readAtMost(file: string, bytesMax: number, signal?: AbortS
   }
 }
 
-/** The first bytes of a stream, or of its first line and some that came with it; the stream is closed then. */
+/** Reads at most `bytesMax` bytes and closes the stream. With `isLine`, stops after the first chunk that has a newline. */
 export async function readStreamAtMost(
   stream: Readable,
   bytesMax: number,

@@ -6,14 +6,14 @@ import { type Findings, pathTo } from './notes.js'
 import { type PayloadNames, readDefinition, readUses } from './payloads.js'
 import type { Source } from './source.js'
 
-/** Where Compose would take a value from. */
+/** Keys by which Compose would create a secret. They are refused here. */
 const carriers = ['file', 'environment', 'content', 'driver', 'driver_opts', 'template_driver', 'labels'] as const
 
 export function readStackSecrets(root: Source, findings: Findings): PayloadNames {
   return new Map(definitionsOf(root, 'secrets', findings).map((field) => [field.key, readSecret(field, findings)]))
 }
 
-/** Its name in the cluster. */
+/** Returns the secret's name in the cluster. */
 function readSecret(field: Field & { readonly key: string }, findings: Findings): string {
   let carrier: Field | undefined
   const refuse = (child: Field): void => {

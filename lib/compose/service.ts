@@ -36,7 +36,7 @@ export interface ServiceContext {
   readonly env: Environment
 }
 
-/** The same, with what stands at the top level of the file. */
+/** `ServiceContext` with the file's top-level definitions. */
 export interface FileContext extends Omit<ServiceContext, 'env'>, Readonly<Record<PayloadsKey, PayloadNames>> {
   readonly networks: StackNetworks
 }
@@ -55,7 +55,7 @@ type Deploy = {
 /** Drivers that can run nothing without a command. */
 const commandDrivers = ['process', 'inline']
 
-/** One entry of `services:` as a spec. What is wrong with it is in `findings.problems`; the spec is complete only when nothing was added there. */
+/** Converts one entry of `services:` to a spec. The spec is complete only if no problem was added to `findings`. */
 export function readService(
   name: string,
   field: Field,
@@ -71,8 +71,8 @@ export function readService(
   readMap(
     field,
     {
-      image: () => undefined, // below, where the driver is known
-      profiles: () => undefined, // those that are left out never come here
+      image: () => undefined, // handled below, once the driver is known
+      profiles: () => undefined, // services with inactive profiles are already filtered out
       entrypoint: (child) => {
         if (hasEntrypoint) words.entrypoint = readCommand(child, findings) ?? []
       },
@@ -81,7 +81,7 @@ export function readService(
         if (!(hasEntrypoint && isEmptyCommand(child.source))) words.command = readCommand(child, findings)
       },
       environment: unlessNothing((child) => {
-        // The variables of keys without a value have been looked up: what is still missing is not set.
+        // Keys without a value were already looked up. A key that still has none is unset.
         set(
           task,
           'env',
@@ -112,7 +112,7 @@ export function readService(
     knownServiceKeys,
     findings,
   )
-  // As in compose: the file may say what the default network is, for services that name none.
+  // As in Compose, the file may redefine the default network for services that list no networks.
   const { name: usual } = networks.get(defaultNetwork.name) ?? defaultNetwork
   if ((task.networks ?? []).length === 0 && usual !== defaultNetwork.name) task.networks = [usual]
   if (words.command !== undefined || words.entrypoint.length > 0) task.command = [...words.entrypoint, ...(words.command ?? [])]
@@ -122,7 +122,7 @@ export function readService(
     const why =
       'containers do not run in this version; to run `command` as a process on the nodes themselves add `x-skein-driver: process` to the service'
     findings.problems.push({ path: pathTo(field.path, 'image'), line: image.line, why })
-    task.driver = 'container' // one of ours would ask for a command
+    task.driver = 'container' // avoids a second error about a missing command
   } else if (image !== undefined) {
     const why = `not honoured by this version: the ${task.driver} driver runs \`command\` without it`
     findings.notHonoured.push({ path: pathTo(field.path, 'image'), line: image.line, why })
@@ -168,14 +168,14 @@ function readSignal(field: Field, findings: Findings): string | undefined {
   return name !== undefined && /^[A-Z][A-Z0-9]*$/.test(name) && !name.startsWith('SIG') ? `SIG${name}` : name
 }
 
-/** Of a container an empty one says that the image's own is not used. */
+/** In Compose, an empty command or entrypoint only clears the image's default. */
 function isEmptyCommand(source: Source): boolean {
   return (
     isNothing(source) || (source.kind === 'list' ? source.items.length === 0 : source.kind === 'scalar' && source.value === '')
   )
 }
 
-/** What the nodes would pass on as text, though Swarm fills it in or refuses it. */
+/** Reports templates that the nodes would not expand. */
 function checkTemplates({ env = {}, command = [] }: TaskTemplate, field: Field, findings: Findings): void {
   for (const [name, value] of Object.entries(env)) {
     const [unknown] = unknownTemplates(value)
@@ -246,7 +246,7 @@ function readDeploy(field: Field, findings: Findings): Deploy {
   return deploy
 }
 
-/** Another mode would run another number of tasks than asked for, so it refuses the file instead of being reported. */
+/** Other modes are errors, not warnings: ignoring the mode would run the wrong number of tasks. */
 function readMode(field: Field, findings: Findings): void {
   const modes = ['replicated', 'global', 'replicated-job', 'global-job'] as const
   const mode = readChoice(field, modes, findings)

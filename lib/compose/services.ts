@@ -1,4 +1,4 @@
-/** `services:` of one stack file, each entry complete in itself: with what it extends, and with the variables of its env files. */
+/** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
 import { dirname, resolve } from 'node:path'
 import type { Content, Contents } from './contents.js'
 import { encodingRemedy } from './decode-text.js'
@@ -21,7 +21,7 @@ import {
 } from './source.js'
 import type { Variables } from './variables.js'
 
-/** What the files of one stack have in common. */
+/** The state shared while reading the files of one stack. */
 export interface Reading {
   readonly variables: Variables
   readonly contents: Contents
@@ -31,7 +31,7 @@ export interface Reading {
 
 /** One file of services. */
 interface Origin {
-  /** As an error names it; undefined for the stack's own file. */
+  /** The file name for error messages. Undefined for the stack's own file. */
   readonly file: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
@@ -50,7 +50,7 @@ export class ServiceFiles {
     this.#reading = reading
   }
 
-  /** The services of a file of the stack; entries that are no maps stay as they are, for whoever reads them. */
+  /** Resolves all services of one file. Entries that are not maps are left for `readService` to report. */
   complete(root: SourceMap, dir: string): SourceMap {
     const entries = root.entries.map((entry) => {
       if (entry.key !== 'services' || entry.value.kind !== 'map') return entry
@@ -106,7 +106,7 @@ export class ServiceFiles {
     return this.#complete(found, from, depth + 1)
   }
 
-  /** Undefined when it has to be read first, and after a problem. */
+  /** Reads a file named by `extends`. Undefined if it is not loaded yet, or after recording a problem. */
   #otherFile(path: string, { path: keyPath, line }: Field): Origin | undefined {
     if (this.#others.has(path)) return this.#others.get(path)
     const { contents, lines, findings, variables } = this.#reading
@@ -124,7 +124,7 @@ export class ServiceFiles {
     return origin
   }
 
-  /** With the variables of `env_file` below those of `environment`, and with the shell's values for keys that have none. */
+  /** Merges `env_file` into `environment`, which takes precedence. Keys without a value take the shell's value. */
   #withEnvironment(field: Field & { readonly source: SourceMap }, { dir }: Origin): SourceMap {
     const { variables, findings } = this.#reading
     const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment', 'extends'].includes(key))
@@ -135,7 +135,7 @@ export class ServiceFiles {
         : readEnvFiles({ path: pathTo(field.path, 'env_file'), line: files.line, source: files.value }, dir, this.#reading)
     const given = entryOf(field.source, 'environment')
     const own = given && asMap(given.value)
-    // What cannot be read as variables is named by the reader of the service.
+    // Leave an invalid `environment` for `readService` to report.
     if (given !== undefined && own === undefined && !isNothing(given.value)) return { ...field.source, entries: [...rest, given] }
     const entries = new Map<string, SourceEntry>(fromFiles.map((entry) => [entry.key, entry]))
     for (const entry of own?.entries ?? []) {
@@ -159,7 +159,7 @@ export function scalar(text: string | undefined, line: number): SourceScalar {
   return { kind: 'scalar', line, value: text ?? null, text: text ?? '' }
 }
 
-/** With `\n` as line ends. A stack file has to be text in every line: what a damaged one meant nobody can tell. */
+/** Returns the text with `\n` line endings. Any invalid byte is an error, because the line's meaning is then unknown. */
 export function textOf(content: Content): string | { readonly why: string } {
   if (!('text' in content)) return content
   const [first] = content.damaged
@@ -167,7 +167,7 @@ export function textOf(content: Content): string | { readonly why: string } {
   return { why: `is not UTF-8 in line ${first}; ${encodingRemedy}` }
 }
 
-/** The file that extends it may lie elsewhere. */
+/** Makes `working_dir` absolute, because a file in another directory may extend this service. */
 function withAbsoluteDir(service: SourceMap, dir: string): SourceMap {
   const entries = service.entries.map((entry) => {
     const { key, value, line } = entry

@@ -3,7 +3,7 @@ import { messageOf } from '../base/errors.js'
 import { type Findings, pathTo } from './notes.js'
 import type { Variables } from './variables.js'
 
-/** A YAML document as plain data that remembers its lines; anchors and merge keys are already carried out. */
+/** A YAML document as plain data with line numbers. Anchors and merge keys are already resolved. */
 export type Source = SourceMap | SourceList | SourceScalar
 
 export interface SourceMap {
@@ -17,7 +17,7 @@ export interface SourceEntry {
   /** Line of the key. */
   readonly line: number
   readonly value: Source
-  /** What the tags `!reset` and `!override` ask of a merge: that nothing of the files before is kept. */
+  /** Set by the tags `!reset` and `!override`. A merge then discards the value from earlier files. */
   readonly merge?: 'reset' | 'override'
 }
 
@@ -39,7 +39,7 @@ const depthMax = 64
 
 const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
 
-/** What editors and web pages bring into a file, and YAML's own messages do not name. */
+/** Common editing and pasting mistakes that the YAML parser's own messages do not explain. */
 const usualMistakes: readonly (readonly [line: RegExp, why: string])[] = [
   [/^ *\t/, 'tabs cannot indent YAML; use spaces'],
   [/^[^"'#]*(?:^|[:\s-])[\u00A0\u202F\u3000]/, 'a no-break space stands in this line; write a plain space'],
@@ -55,8 +55,9 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
 }
 
 /**
- * Parses YAML; syntax errors, duplicate keys and unknown aliases become problems. Undefined when there is nothing to read on with.
- * @param linesBefore Added to every line (`LineBook`).
+ * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. Returns undefined for an empty or unparsable
+ * document.
+ * @param linesBefore Added to every line number (see `LineBook`).
  */
 export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
   const before = findings.problems.length
@@ -77,7 +78,7 @@ export function parseSource(text: string, findings: Findings, linesBefore = 0): 
   for (const { code, message, pos } of [...document.errors, ...document.warnings]) {
     if (code === 'TAG_RESOLVE_FAILED' && Object.keys(mergeTags).some((tag) => message === `Unresolved tag: ${tag}`)) continue
     const why = code === 'MULTIPLE_DOCS' ? 'a stack file holds one YAML document; remove what follows `---`' : `YAML: ${message}`
-    // What is missing at the end is missing in the last line that says something.
+    // Report an error at the end of the file on the last non-blank line.
     const at = Math.min(pos[0], text.trimEnd().length)
     findings.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why })
   }
@@ -170,7 +171,7 @@ class Reader {
   }
 }
 
-/** The same source with variables replaced in every text but those under `x-` keys of the top level, which only anchors use. */
+/** Interpolates every string. Skips top-level `x-` keys, whose content is interpolated where an alias uses it. */
 export function interpolateSource(root: Source, variables: Variables, findings: Findings): Source {
   const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
   const visit = (source: Source, path: string): Source => {
@@ -200,7 +201,7 @@ export function entryOf(source: Source, key: string): SourceEntry | undefined {
   return source.kind === 'map' ? source.entries.find((each) => each.key === key) : undefined
 }
 
-/** `key:` with nothing after it, as when all that stood below it was commented out. */
+/** Whether the value is null, as for a `key:` whose children are all commented out. */
 export function isNothing(source: Source): boolean {
   return source.kind === 'scalar' && source.value === null
 }

@@ -1,4 +1,4 @@
-/** The files of a stack as one source: merged, with what they include, and every service complete in itself. */
+/** Combines the files of a stack into one source, with `include`, `extends` and `env_file` resolved. */
 import { dirname, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
@@ -11,15 +11,15 @@ import { Variables } from './variables.js'
 
 /** One of the files of a stack. */
 export interface StackText {
-  /** As notes name it. */
+  /** The file name shown in notes. */
   readonly file: string
   readonly text: string
 }
 
 /**
- * Undefined when there is nothing to read on with; the findings say why.
- * @param dir Absolute; relative paths start here.
- * @param includedBy Files that include these, by absolute path.
+ * Parses and merges the files. Returns undefined if reading cannot continue; the findings give the reason.
+ * @param dir The absolute base for relative paths.
+ * @param includedBy Absolute paths of the files that include these, to detect cycles.
  */
 export function readSources(
   texts: readonly StackText[],
@@ -50,7 +50,7 @@ export function readSources(
   return merged && withoutResets(merged)
 }
 
-/** With the definitions of the files under `include`, each read in its own directory. None may say another thing than the file itself. */
+/** Adds the definitions of the files under `include`, each read in its own directory. Conflicting definitions are errors. */
 function withIncluded(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap {
   const include = entryOf(root, 'include')
   if (include === undefined) return root
@@ -99,7 +99,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
     if (typeof text === 'string') texts.push({ file, text })
     else if (text !== undefined) return refuse(`${file} ${text.why}`)
   }
-  if (texts.length < files.length) return undefined // they have to be read first
+  if (texts.length < files.length) return undefined // some files are not loaded yet
   const dotEnv = { path: resolve(envFile === undefined ? ownDir : dir, envFile ?? '.env'), contents }
   const own = { ...reading, variables: new Variables(variables.lookUp, dotEnv) }
   const source = readSources(texts, ownDir, own, [...includedBy, ...files])
@@ -135,7 +135,7 @@ function plain(source: Source): unknown {
   return new Map(source.entries.map(({ key, value }) => [key, plain(value)]))
 }
 
-/** The files of configs, which are found from the stack's own directory otherwise. */
+/** Makes the `file` paths of included configs absolute. Otherwise they would resolve against the stack's directory. */
 function withAbsoluteFiles(root: SourceMap, dir: string): SourceMap {
   const inConfig = (entry: SourceEntry): SourceEntry => {
     const isPath = entry.key === 'file' && entry.value.kind === 'scalar' && typeof entry.value.value === 'string'

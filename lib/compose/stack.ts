@@ -26,8 +26,8 @@ export interface ParsedStack {
 }
 
 /**
- * The text of a stack file as service specs, with everything found on the way. Pure, so files that it refers to are refused.
- * The services may be carried out only when `findings.problems` is empty.
+ * Parses a stack file into service specs and findings. Pure, so references to other files are errors. The specs may be deployed
+ * only if `findings.problems` is empty.
  */
 export function parseStack(text: string, { stack, dir, env }: ServiceContext): Omit<ParsedStack, 'leftOut' | 'lines'> {
   const contents = new Contents()
@@ -42,7 +42,7 @@ export function parseStack(text: string, { stack, dir, env }: ServiceContext): O
   return { services, configs, networks, findings }
 }
 
-/** The files of a stack as one. Pure; incomplete while `contents` lacks a file that it was asked for. */
+/** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
 export function readStack(texts: readonly StackText[], { stack, dir, variables, contents }: StackContext): ParsedStack {
   const findings = noFindings()
   const lines = new LineBook()

@@ -4,11 +4,11 @@ import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './
 import type { Findings, Note } from './notes.js'
 
 /**
- * The variables of a stack file: those of the shell, then those of `.env` in the stack's directory. That file is read only when the
- * shell lacks one, and what is wrong in it refuses only the texts that use the variable.
+ * Looks up a stack file's variables in the shell, then in `.env` in the stack's directory. `.env` is read only when the shell
+ * lacks a variable. An invalid value in `.env` is an error only where it is used.
  */
 export class Variables {
-  /** The shell, and around an included file the stack that includes it. */
+  /** The shell's variables or, for an included file, those of the including stack. */
   readonly #outside: LookUp
   readonly #dotEnv: { readonly path: string; readonly contents: Contents } | undefined
   #text: EnvText | undefined
@@ -18,7 +18,7 @@ export class Variables {
     this.#dotEnv = dotEnv
   }
 
-  /** Notes a problem when the value stands in `.env` and cannot be read; the result is undefined then too. */
+  /** Returns a variable's value. An invalid value in `.env` records a problem and returns undefined. */
   valueOf(name: string, at: Omit<Note, 'why'>, findings: Findings): string | undefined {
     try {
       return this.#lookUp(name)
@@ -69,7 +69,7 @@ export class Variables {
     return this.#outside(name) === undefined ? (this.#text?.variables.get(name)?.unset ?? []) : []
   }
 
-  /** A line that names no variable may be the one that was meant to set it. */
+  /** A hint at the first unparsable line of `.env`, which may have been meant to set the variable. */
   #unreadableWords(): string {
     const [first] = this.#text?.unreadable ?? []
     return first === undefined ? '' : `; line ${first.line} of .env sets none: ${first.why}`

@@ -1,20 +1,20 @@
 import type { ResolvedServiceSpec } from '../model/service.js'
 
-/** What runs tasks: a function here, a child process, a container. It only runs; the agent decides. */
+/** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
   readonly name: string
   /** What this driver can offer on this machine. */
   describe(): Promise<DriverDescription>
-  /** Everything short of starting (look the command up, make directories). @throws what the task is then `rejected` with */
+  /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`. */
   prepare(task: Assigned, signal: AbortSignal): Promise<Unit>
-  /** Units of these tasks that still run since before this agent started, by task id; what is not returned will be replaced. */
+  /** Returns the units that survived a restart of the agent, by task id. Tasks without a unit are replaced. */
   recover?(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>>
   /**
-   * Lines of tasks that ended before this agent started, by task id. Asked for once, after `recover`. The agent removes those of a task
-   * when the cluster no longer lists it. Left out: lines do not outlive the agent.
+   * Returns the logs of tasks that ended before this agent started, by task id. Called once, after `recover`. The agent removes a
+   * log when the cluster no longer lists its task. Without this method, logs do not outlive the agent.
    */
   kept?(): Promise<ReadonlyMap<string, KeptLog>>
-  /** Stops what the driver itself holds (helpers, watchers); units are stopped by the agent before. */
+  /** Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. */
   close?(): Promise<void>
 }
 
@@ -22,7 +22,7 @@ export interface DriverDescription {
   readonly cpus: number
   readonly memoryBytes: number
   readonly platform?: string
-  /** Whether a task can be kept from using more than its `resources.limit`. Left out: not known. */
+  /** Whether the driver enforces `resources.limit`. Absent if unknown. */
   readonly limits?: 'enforced' | 'ignored'
 }
 
@@ -32,26 +32,26 @@ export interface Assigned {
   readonly service: string
   readonly slot: string
   readonly spec: ResolvedServiceSpec['task']
-  /** By target. The task's own copies: not to be written anywhere that outlives it, and overwritten once they are handed over. */
+  /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
   readonly secrets: ReadonlyMap<string, Uint8Array>
-  /** By target, a path that leads only down. The task's own copies. */
+  /** The task's own copies, by target. A target is a path that cannot escape its directory. */
   readonly configs: ReadonlyMap<string, Uint8Array>
 }
 
 /** One prepared task. Calls come in order prepare → start → wait/stop → remove; stop and remove any number of times. */
 export interface Unit {
-  /** Resolves when it runs. @throws what the task then `failed` with */
+  /** Resolves when the task runs. An error makes the task `failed`. */
   start(signal: AbortSignal): Promise<void>
-  /** Resolves when it has ended, however; never rejects. */
+  /** Resolves when the task has ended for any reason. Never rejects. */
   wait(): Promise<UnitEnd>
-  /** Asks it to stop, waits `graceMs`, then forces it; resolves when it is gone with all it started. */
+  /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
   stop(graceMs: number): Promise<void>
-  /** Frees what it held on disk. */
+  /** Removes the task's files. */
   remove(): Promise<void>
   logs(options: LogOptions): AsyncIterable<UnitLogLine>
 }
 
-/** What is left of a task that an earlier agent ran. */
+/** The log of a task that an earlier agent ran. */
 export type KeptLog = Pick<Unit, 'logs' | 'remove'>
 
 export interface UnitEnd {
@@ -61,9 +61,9 @@ export interface UnitEnd {
 }
 
 export interface LogOptions {
-  /** Go on with new lines until the unit ends. Default false. */
+  /** Keep yielding new lines until the unit ends. Default false. */
   readonly follow?: boolean
-  /** Only the last so many lines of what is kept. Default all. */
+  /** The number of most recent lines to return. Default all. */
   readonly tail?: number
   readonly since?: Date
   readonly streams?: readonly ('stdout' | 'stderr')[]
@@ -75,8 +75,8 @@ export interface UnitLogLine {
   readonly at: Date
   /** Without its newline. */
   readonly text: string
-  /** The line as the task wrote it; only where that is not UTF-8, and `text` has U+FFFD in place of some bytes. */
+  /** The raw line. Present only if it is not valid UTF-8; `text` then has U+FFFD in place of the invalid bytes. */
   readonly bytes?: Uint8Array
-  /** The task's line is longer than 16 KiB and goes on in the next one of the same stream. */
+  /** The line is longer than 16 KiB and continues in the next entry of the same stream. */
   readonly continues?: true
 }

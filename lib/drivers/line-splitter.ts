@@ -1,4 +1,4 @@
-/** Bytes a line may have; a longer one is cut into several. Keeps one record, and so a reader's memory, small. */
+/** Longer lines are split. This bounds the size of a record, and so a reader's memory. */
 export const lineBytesMax = 16 * 1024
 
 const newline = 0x0a

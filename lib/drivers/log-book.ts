@@ -20,8 +20,8 @@ const newline = 0x0a
 const goesOn = 0x2b
 
 /**
- * What a task wrote: bounded, oldest dropped first, read while it grows. Each line is stored as `<ISO time> <stream> <bytes>`;
- * the character after the stream is `+` instead of a space where the task's line goes on in the next record.
+ * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>
+ * <stream> <bytes>`. A `+` replaces the space after the stream if the line continues in the next record.
  */
 export class LogBook {
   readonly #options: LogBookOptions
@@ -35,18 +35,18 @@ export class LogBook {
   #changed: Deferred<void> = deferred()
   /** Lines that could not be written, because the disk refused them. */
   linesLost = 0
-  /** Why, the last time. */
+  /** The error message of the latest failed write. */
   lossReason: string | undefined
 
   constructor(options: LogBookOptions) {
     this.#options = options
   }
 
-  /** Goes on with what an earlier process left in the directory; empty where that is nothing, or cannot be read. */
+  /** Continues the log that an earlier process left in the directory. Starts empty if there is none or it is unreadable. */
   static async reopen(options: LogBookOptions & { readonly dir: string }): Promise<LogBook> {
     const book = new LogBook(options)
     const numbers = await segmentNumbers(options.dir)
-    // The newest without a gap: what lies before one was being dropped when the process ended.
+    // Use the newest consecutive segments. Segments before a gap were being dropped when the process ended.
     const first = numbers.findLastIndex((number, index) => numbers[index - 1] !== number - 1)
     for (const number of numbers.slice(Math.max(0, first))) {
       const segment = await FileSegment.reopen(join(options.dir, fileOf(number))).catch(() => undefined)
@@ -73,19 +73,19 @@ export class LogBook {
     return undefined
   }
 
-  /** Nothing more will come: followers end. */
+  /** Ends the log. Readers that follow it finish. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#segments.at(-1)?.seal()
     this.#wake()
   }
 
-  /** Bytes of what is kept. */
+  /** The total size of the retained segments. */
   get sizeBytes(): number {
     return this.#segments.reduce((sum, segment) => sum + segment.sizeBytes, 0)
   }
 
-  /** Gives up the lines to make room for others; who asks for them is told so. */
+  /** Deletes the lines to free space for other logs. Readers get a notice instead. */
   async drop(): Promise<void> {
     this.#isDropped = true
     await this.remove()
@@ -109,7 +109,7 @@ export class LogBook {
       () => this.#segments,
       () => this.#first,
     )
-    // Where it ends now: a task may write faster than anybody reads.
+    // Remember the current end, because a task may write faster than the reader reads.
     const end = { number: this.#first + this.#segments.length - 1, offset: this.#segments.at(-1)?.sizeBytes ?? 0 }
     if (tail !== undefined) {
       const kept: UnitLogLine[] = []
@@ -123,7 +123,7 @@ export class LogBook {
     }
     for (;;) {
       if (isAborted() || (!follow && reader.isPast(end))) return
-      // Taken before reading: what is appended meanwhile wakes us.
+      // Take the promise before reading, so that an append during the read is not missed.
       const changed = this.#changed.promise
       const wasClosed = this.#closed
       const lines = await reader.next()
@@ -144,7 +144,7 @@ export class LogBook {
     const isOld = number - 1 <= this.#oldUpTo
     if (last !== undefined && !isOld && (last.sizeBytes === 0 || last.sizeBytes + recordBytes <= this.#options.bytesMax))
       return last
-    // Sealing and removing go on by themselves: they touch files nobody appends to any more.
+    // Sealing and removing run in the background. They touch only files that receive no more appends.
     if (last !== undefined) void last.seal().catch(() => {})
     const { dir } = this.#options
     const segment = dir === undefined ? new MemorySegment() : new FileSegment(join(dir, fileOf(number)))
@@ -152,13 +152,13 @@ export class LogBook {
     while (this.#segments.length > this.#options.filesMax) {
       const oldest = this.#segments.shift()
       this.#first++
-      // A file that cannot be removed now goes with its task's directory.
+      // If this fails, the file is removed later with the task's directory.
       void oldest?.remove().catch(() => {})
     }
     return segment
   }
 
-  /** A full disk costs lines, never the task. */
+  /** Counts lost lines. A full disk must not fail the task. */
   #lost(lines: number, error: unknown): void {
     this.linesLost += lines
     this.lossReason = messageOf(error)
@@ -175,7 +175,7 @@ function fileOf(number: number): string {
   return `${number}.log`
 }
 
-/** Ascending. */
+/** The numbers of the segment files, in ascending order. */
 async function segmentNumbers(dir: string): Promise<readonly number[]> {
   const names = await readdir(dir).catch(() => [])
   const numbers = names.flatMap((name) => (/^[1-9]\d{0,14}\.log$/.test(name) ? [Number.parseInt(name, 10)] : []))
@@ -236,7 +236,7 @@ class Reader {
     return this.#number > number || (this.#number === number && this.#offset >= offset)
   }
 
-  /** The next lines; none at the present end. A reader that was overtaken by rotation is told so by a line in its place. */
+  /** Returns the next lines, or none at the current end. If rotation dropped unread lines, returns a notice in their place. */
   async next(): Promise<UnitLogLine[]> {
     for (;;) {
       if (this.#number < this.#first()) {
@@ -282,10 +282,10 @@ function decodeLines(bytes: Uint8Array): UnitLogLine[] {
   return lines
 }
 
-/** `2030-01-31T12:00:00.000Z stdout words`: 24 + 1 + 6 + 1 characters, all of them ASCII, then the words. */
+/** The length of the ASCII header `2030-01-31T12:00:00.000Z stdout `: 24 + 1 + 6 + 1 characters. */
 const headChars = 32
 
-/** None where there is no time: a power cut may leave blocks of zeros in a file. */
+/** Skips a record without a valid time, because a power cut may leave blocks of zeros in a file. */
 function decodeLine(record: string): UnitLogLine[] {
   const at = new Date(record.slice(0, 24))
   if (Number.isNaN(at.getTime())) return []

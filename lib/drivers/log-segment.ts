@@ -2,19 +2,19 @@ import { type FileHandle, open, rm } from 'node:fs/promises'
 
 /** One piece of a log: bytes are appended at its end and read from any offset; whole records only. */
 export interface LogSegment {
-  /** Bytes that were handed in, written or not. */
+  /** The bytes appended so far, including pending writes. */
   readonly sizeBytes: number
   /** Resolves when the bytes can be read; undefined when they already can. */
   append(record: Uint8Array): Promise<void> | undefined
   /** Some whole records from `offset`; empty at the end. Undefined: the segment is gone. */
   read(offset: number): Promise<Uint8Array | undefined> | Uint8Array | undefined
-  /** No more is appended. */
+  /** Closes the segment for appending. */
   seal(): Promise<void>
   remove(): Promise<void>
 }
 
 const firstCapacityBytes = 1024
-/** Above the longest record, so that a piece always holds at least one. */
+/** The size of one read. It exceeds the longest record, so a read always returns at least one record. */
 const pieceBytes = 256 * 1024
 const newline = 0x0a
 
@@ -43,7 +43,7 @@ export class MemorySegment implements LogSegment {
     return this.#bytes.subarray(offset, this.#size)
   }
 
-  /** Gives back what doubling took in advance. */
+  /** Releases the buffer's unused capacity. */
   async seal(): Promise<void> {
     this.#bytes = this.#bytes.slice(0, this.#size)
   }
@@ -54,7 +54,7 @@ export class MemorySegment implements LogSegment {
   }
 }
 
-/** What tasks print is for no other user. */
+/** Other users must not read task output. */
 const privateMode = 0o600
 
 /** A file; opened with its first record, written in order. */
@@ -69,7 +69,7 @@ export class FileSegment implements LogSegment {
     this.#file = file
   }
 
-  /** What an earlier process wrote, to be read only. Its last record may be torn: the process was killed. */
+  /** Opens an earlier process's segment for reading. Ignores a torn last record, which a kill can leave. */
   static async reopen(file: string): Promise<FileSegment> {
     const segment = new FileSegment(file)
     segment.#size = await wholeRecordsIn(file)
@@ -84,7 +84,7 @@ export class FileSegment implements LogSegment {
   append(record: Uint8Array): Promise<void> {
     this.#size += record.length
     const write = this.#writes.then(() => this.#write(record))
-    // One lost record (a full disk) must not lose the ones after it; its caller hears of it.
+    // A failed write (a full disk) must not fail later writes. Its own caller still gets the error.
     this.#writes = write.catch(() => {})
     return write
   }
@@ -129,7 +129,7 @@ export class FileSegment implements LogSegment {
     }
   }
 
-  /** One that could not be opened is tried again with the next record. */
+  /** Opens the file once. A failed open is retried with the next record. */
   #open(): Promise<FileHandle> {
     this.#handle ??= open(this.#file, 'w', privateMode).catch((error: unknown) => {
       this.#handle = undefined

@@ -4,7 +4,7 @@ import type { KeptLog } from './driver.js'
 import { LogBook, type LogBookOptions } from './log-book.js'
 
 export interface LogShelfOptions extends LogBookOptions {
-  /** Bytes of the logs of all ended tasks together. Past it the logs of those that ended first are dropped. */
+  /** The size limit for the logs of all ended tasks together. Above it, the oldest logs are dropped. */
   readonly endedBytesMax: number
 }
 
@@ -13,18 +13,18 @@ interface Ended {
   drop(): Promise<void>
 }
 
-/** Of the name of a task's directory. */
+/** The prefix of a task directory's name. */
 export const unitPrefix = 'task-'
-/** What tasks print is for no other user. */
+/** Other users must not read task output. */
 const privateMode = 0o700
 
 /**
- * The logs of a driver's tasks: each in a directory of its own, which also outlives this process, or all in memory.
- * They are kept until their task is no longer listed, within `endedBytesMax`.
+ * The logs of a driver's tasks, in memory or in one directory per task. Directories outlive this process. A log is kept until the
+ * cluster no longer lists its task, or until `endedBytesMax` evicts it.
  */
 export class LogShelf {
   readonly #options: LogShelfOptions
-  /** By task, in the order of their ends. */
+  /** Logs by task id, in the order in which the tasks ended. */
   readonly #ended = new Map<string, Ended>()
   #endedBytes = 0
   /** Tasks of earlier processes whose logs are still to be counted. */
@@ -40,7 +40,7 @@ export class LogShelf {
     return this.#options.dir && join(this.#options.dir, `${unitPrefix}${encodeURIComponent(task)}`)
   }
 
-  /** The log of a task that is about to run. A task that ran before under the same id goes on after its old lines. */
+  /** Opens the log of a task that is about to run. Appends to an existing log with the same task id. */
   async open(task: string): Promise<LogBook> {
     this.#forget(task)
     const dir = this.dirOf(task)
@@ -49,19 +49,19 @@ export class LogShelf {
     return isNew ? new LogBook({ ...this.#options, dir }) : await LogBook.reopen({ ...this.#options, dir })
   }
 
-  /** The task is over; its lines stay. */
+  /** Keeps an ended task's log and counts it against `endedBytesMax`. */
   ended(task: string, book: LogBook): void {
     this.#shelve(task, { sizeBytes: book.sizeBytes, drop: () => book.drop() })
   }
 
-  /** Nobody can ask for its lines any more. */
+  /** Deletes a task's log and directory. */
   async remove(task: string): Promise<void> {
     this.#forget(task)
     const dir = this.dirOf(task)
     if (dir !== undefined) await rm(dir, { recursive: true, force: true })
   }
 
-  /** What earlier processes left, by task. To be asked before the first task is opened. */
+  /** The logs left by earlier processes, by task id. Call it before the first `open`. */
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     const { dir } = this.#options
     const kept = new Map<string, KeptLog>()
@@ -71,7 +71,7 @@ export class LogShelf {
       kept.set(task, this.#keptLog(task, join(dir as string, name)))
       this.#uncounted.add(task)
     }
-    // Not awaited: thousands of files take a while, and no task waits for their sum.
+    // Not awaited: measuring thousands of files is slow, and must not delay tasks.
     void this.#count()
     return kept
   }
@@ -117,13 +117,13 @@ export class LogShelf {
   }
 }
 
-/** Undefined for names that are not of this form. */
+/** The task id in a directory name, or undefined if the name is not a task directory's. */
 function taskOf(name: string): string | undefined {
   if (!name.startsWith(unitPrefix)) return undefined
   try {
     return decodeURIComponent(name.slice(unitPrefix.length))
   } catch {
-    return undefined // somebody else's file
+    return undefined // not a name that this class created
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * What this process may use of its machine. In a container the machine's own numbers are too large: the limits are those of control groups,
- * version 1 or 2 (docs.kernel.org: admin-guide/cgroup-v2, admin-guide/cgroup-v1/memory, scheduler/sched-bwc). Node's own answers differ by
- * its version: before 22 they leave out the limit of processors.
+ * The CPUs and memory available to this process. In a container the limits come from cgroups v1 or v2, not from the machine.
+ * Node's own figures are not enough: before version 22 they ignore the CPU limit.
+ * Source: docs.kernel.org, admin-guide/cgroup-v2, admin-guide/cgroup-v1/memory, scheduler/sched-bwc.
  */
 import { readFileSync } from 'node:fs'
 import { availableParallelism, freemem, totalmem } from 'node:os'
@@ -14,16 +14,16 @@ export interface MachineShare {
   readonly memoryFreeBytes: number
 }
 
-/** The text of a kernel's file; undefined where there is none. */
+/** Reads a kernel file. Returns undefined if the file does not exist. */
 export type ReadText = (path: string) => string | undefined
 
-/** As of now. */
+/** Reads the current values on every call. */
 export function machineShare(): MachineShare {
   const machine = { cpus: availableParallelism(), memoryBytes: totalmem(), memoryFreeBytes: freemem() }
   return process.platform === 'linux' ? limitedShare(machine, readText) : machine
 }
 
-/** The least of what the machine has and of what each control group above this process allows. */
+/** The minimum of the machine's resources and the limits of all cgroups that contain this process. */
 export function limitedShare(machine: MachineShare, read: ReadText): MachineShare {
   const limits = groupDirs(read).flatMap((dir) => [memoryLimit(dir, read), cpuLimit(dir, read)])
   const least = (name: keyof MachineShare, first: number): number =>
@@ -35,7 +35,7 @@ export function limitedShare(machine: MachineShare, read: ReadText): MachineShar
   }
 }
 
-/** Where the files of this process's control groups are, and of those above them as far as they can be seen. */
+/** The directories of this process's cgroups and of their visible ancestors. */
 function groupDirs(read: ReadText): readonly string[] {
   const mounts = mountsOf(read('/proc/self/mountinfo') ?? '')
   const dirs = new Set<string>()
@@ -44,7 +44,7 @@ function groupDirs(read: ReadText): readonly string[] {
     if (controllers === undefined || path === undefined) continue
     const mount = mounts.find(({ names }) => (controllers === '' ? names === undefined : names?.includes(controllers)))
     if (mount === undefined) continue
-    // A container sees its own group as the root of the mount, and perhaps the machine's path of it here.
+    // A container sees its own cgroup as the root of the mount, but `path` may be the path on the host.
     let below = isWithin(path, mount.root) ? posix.relative(mount.root, path) : ''
     for (; below !== '' && below !== '.'; below = posix.dirname(below)) dirs.add(posix.join(mount.at, below))
     dirs.add(mount.at)
@@ -54,9 +54,9 @@ function groupDirs(read: ReadText): readonly string[] {
 
 interface Mount {
   readonly at: string
-  /** The group that is seen there. */
+  /** The cgroup that is mounted at `at`. */
   readonly root: string
-  /** `cpu,cpuacct` and each of the two; undefined: version 2. */
+  /** The controller names, both joined (`cpu,cpuacct`) and single. Undefined for cgroup v2. */
   readonly names: readonly string[] | undefined
 }
 
@@ -87,13 +87,13 @@ function memoryLimit(dir: string, read: ReadText): Limit {
   if (limits.length === 0) return {}
   const memoryBytes = Math.min(...limits)
   const used = numberIn('memory.current') ?? numberIn('memory.usage_in_bytes') ?? 0
-  // Files that nobody has read lately give way to whoever needs memory.
+  // Inactive file cache counts as free, because the kernel reclaims it on demand.
   const stat = read(posix.join(dir, 'memory.stat')) ?? ''
   const [, cached = '0'] = /^total_inactive_file (\d+)$/m.exec(stat) ?? /^inactive_file (\d+)$/m.exec(stat) ?? []
   return { memoryBytes, memoryFreeBytes: memoryBytes - used + Number(cached) }
 }
 
-/** Version 2 says `QUOTA PERIOD` in microseconds, version 1 has a file for each. */
+/** cgroup v2 has `QUOTA PERIOD` in one file, in microseconds. cgroup v1 has a file for each. */
 function cpuLimit(dir: string, read: ReadText): Limit {
   const both = read(posix.join(dir, 'cpu.max'))?.split(' ')
   const quota = number(both?.[0] ?? read(posix.join(dir, 'cpu.cfs_quota_us')))

@@ -18,7 +18,7 @@ export class DriverRegistry {
     }
   }
 
-  /** Sorted. */
+  /** The driver names, sorted. */
   names(): readonly string[] {
     return [...this.#drivers.keys()].sort()
   }
@@ -27,7 +27,7 @@ export class DriverRegistry {
     return [...this.#drivers.values()]
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER naming what there is */
+  /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER with the names of the available drivers */
   get(name: string): RuntimeDriver {
     const driver = this.#drivers.get(name)
     if (driver !== undefined) return driver

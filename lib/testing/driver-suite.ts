@@ -1,24 +1,24 @@
 import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitLogLine } from '../drivers/driver.js'
 import { plainTask } from './plain-task.js'
 
-/** The little of a test framework that the suites need; tap's `t` and others fit as they are. */
+/** The part of a test framework that the suites need. tap's `t` fits without an adapter. */
 export interface SuiteTest {
   test(name: string, body: (t: SuiteTest) => Promise<void>): PromiseLike<unknown>
   equal(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
   ok(found: unknown, ...message: [] | [string]): unknown
 }
 
-/** How to say each thing in the words of one driver: the value of `spec.command`. */
+/** The `spec.command` that produces each test behaviour with the driver under test. */
 export interface DriverCommands {
-  /** Runs until it is asked to stop, then ends soon. Prints `ready` once it can be asked. */
+  /** Prints `ready` once it can handle a stop request, then runs until it gets one. */
   readonly sleep: readonly string[]
-  /** Prints `ready`, then runs on whatever it is asked. */
+  /** Prints `ready`, then ignores stop requests. */
   readonly ignoreStop: readonly string[]
   /** Ends with this exit code. */
   exit(code: number): readonly string[]
   /** Prints these lines, each to the stream named, in order, and ends with 0. */
   print(lines: readonly { readonly stream: 'stdout' | 'stderr'; readonly text: string }[]): readonly string[]
-  /** Prints `ready`, then so many lines of so many bytes to stdout, then ends with 0. */
+  /** Prints `ready`, then `lines` lines of `lineBytes` bytes to stdout, then exits with 0. */
   flood(lines: number, lineBytes: number): readonly string[]
   /** Prints the value of this variable and ends with 0. */
   printEnv(name: string): readonly string[]
@@ -31,9 +31,9 @@ export interface DriverSuite {
   /** A fresh driver; the suite closes it. */
   readonly make: () => RuntimeDriver | Promise<RuntimeDriver>
   readonly commands: DriverCommands
-  /** Most bytes of one task's log that the driver made by `make` keeps; the flood is several times as long. */
+  /** The driver's size limit for one task's log. The flood test writes several times as much. */
   readonly logBytesMax: number
-  /** The drivers that `make` gives share a place on disk: what tasks wrote outlives the driver. */
+  /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
   readonly keepsLogs?: boolean
 }
 
@@ -61,7 +61,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
       }
     })
 
-  await t.test(`${suite.name}: says its name and what it offers`, async (t) => {
+  await t.test(`${suite.name}: reports its name and its resources`, async (t) => {
     const driver = await suite.make()
     const { cpus, memoryBytes } = await driver.describe()
     t.ok(driver.name.length > 0, 'a name')
@@ -70,7 +70,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
     await driver.close?.()
   })
 
-  await check('refuses what it cannot run while preparing it, naming it', async (t, make) => {
+  await check('prepare rejects a command that cannot run, and names it', async (t, make) => {
     const error = await make(commands.missing).then(
       () => undefined,
       (error: unknown) => error,
@@ -80,7 +80,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
   })
 
   for (const code of [0, 1, 42]) {
-    await check(`tells exit code ${code}`, async (t, make) => {
+    await check(`reports exit code ${code}`, async (t, make) => {
       const unit = await make(commands.exit(code))
       await unit.start(never)
       t.equal((await unit.wait()).code, code)
@@ -181,7 +181,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
     t.equal((await followed)[0]?.text, 'ready')
   })
 
-  await check('stops following when the reader says so', async (t, make) => {
+  await check('stops following when the reader aborts', async (t, make) => {
     const unit = await running(make, commands.sleep)
     const reader = new AbortController()
     const seen: string[] = []

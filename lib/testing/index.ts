@@ -1,5 +1,6 @@
 /**
- * testing: suites for other people's bodies of skein's interfaces. A `t`-like object is passed in; no test framework is imported.
+ * testing: suites for other implementations of skein's interfaces. The caller passes in a `t`-like object, so no test framework
+ * is imported.
  *
  * May import: base, model, drivers, storage, overlay/transport. Must never know: tap.
  * @module

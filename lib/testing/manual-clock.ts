@@ -7,7 +7,7 @@ interface Timer {
   readonly act: () => void
 }
 
-/** A clock that stands still until told to go on; timers act in order of their time, then of their making. */
+/** A clock that moves only when a test advances it. Timers fire in order of due time, then of creation. */
 export class ManualClock implements Clock {
   #nowMs = 0
   #made = 0
@@ -34,12 +34,12 @@ export class ManualClock implements Clock {
     return this.#add({ atMs: this.#nowMs + periodMs, order: this.#made++, periodMs, act })
   }
 
-  /** Timers that still wait: none may be left behind. */
+  /** The number of pending timers, for leak checks. */
   get pending(): number {
     return this.#timers.size
   }
 
-  /** Goes on by so much, running every timer that falls due at its own time. */
+  /** Advances the clock by `byMs`, and fires each timer at its due time. */
   advance(byMs: number): void {
     const endMs = this.#nowMs + byMs
     for (let timer = this.#next(endMs); timer !== undefined; timer = this.#next(endMs)) {
@@ -49,7 +49,7 @@ export class ManualClock implements Clock {
     this.#nowMs = endMs
   }
 
-  /** Goes on at once, as after a stall of the process: timers that fell due meanwhile all run late. */
+  /** Jumps ahead by `byMs`, like a stalled process. All timers that became due fire late. */
   stall(byMs: number): void {
     this.#nowMs += byMs
     const endMs = this.#nowMs

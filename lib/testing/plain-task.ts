@@ -1,4 +1,4 @@
 import { resolveServiceSpec } from '../model/resolve-service.js'
 
-/** What a service that says nothing but a command gives its tasks. */
+/** The resolved task template of a service that sets only a command. */
 export const plainTask = resolveServiceSpec({ name: 'web', task: { command: ['work'] } }).resolved.task

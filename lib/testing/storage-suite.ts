@@ -24,7 +24,7 @@ export async function testStorage(t: SuiteTest, { name, open }: StorageSuite): P
     t.equal(await storage.get(bytes('a')), undefined)
   })
 
-  await check('what a batch put is there, also as an empty value', async (t, storage) => {
+  await check('values put by a batch can be read, including an empty value', async (t, storage) => {
     await storage.batch([put('a', 'one'), put('b', '')], { sync: true })
     t.equal(text(await storage.get(bytes('a'))), 'one')
     t.equal(text(await storage.get(bytes('b'))), '')

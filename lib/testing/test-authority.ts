@@ -18,7 +18,7 @@ import {
   trustOf,
 } from '../security/index.js'
 
-/** A cluster's authority for tests: certificates for whoever is wanted, at whatever time. */
+/** A certificate authority for tests. It issues certificates for any identity and any time. */
 export class TestAuthority {
   readonly cluster: string
   readonly dataKey: Uint8Array
@@ -38,7 +38,7 @@ export class TestAuthority {
     return new TestAuthority(cluster, dataKey, access, await makeKeyPair())
   }
 
-  /** @param nowMs when it is issued. */
+  /** @param nowMs The time at which certificates are issued. */
   world(nowMs = Date.now()): AuthorityWorld {
     return { cluster: this.cluster, dataKey: this.dataKey, nowMs }
   }
@@ -47,12 +47,12 @@ export class TestAuthority {
     return trustOf(this.cluster, this.access)
   }
 
-  /** What a join token says of the root. */
+  /** The root's digest, as a join token carries it. */
   get pin(): Trust {
     return { type: 'pin', digest: digestOf(issuingRoot(this.access).certificate) }
   }
 
-  /** All share one key: what tests ask is what a certificate says. */
+  /** All credentials share one key pair, because tests check only the content of certificates. */
   credentials(role: CertifiedRole, id: string, { issuedMs = Date.now(), wallMs = () => Date.now() } = {}): Credentials {
     const certificate = issueFrom(
       this.access,
@@ -64,13 +64,13 @@ export class TestAuthority {
     return new Credentials({ own: { certificate, keys: this.#keys }, trust: this.trust }, wallMs)
   }
 
-  /** What another process of a test can be given. */
+  /** Credentials as a string, to pass to another process. */
   keyString(role: CertifiedRole, id: string): string {
     const { own } = this.credentials(role, id).state
     return formatKeyString({ own: own as OwnCertificate, trust: this.trust, addresses: ['127.0.0.1:1'] })
   }
 
-  /** Of somebody who has only a token. */
+  /** The credentials of a joining peer that has only a token. */
   newcomer(): Credentials {
     return new Credentials({ own: undefined, trust: this.pin }, () => Date.now())
   }

@@ -7,7 +7,7 @@ import { TestAuthority } from './test-authority.js'
 
 export interface TransportSuite {
   readonly name: string
-  /** Two ends of one fresh network; `listenAddress` lies at `server`, with port 0. */
+  /** Creates two ends of a fresh network. `listenAddress` is an address of `server`, with port 0. */
   open(): Promise<{ readonly client: Transport; readonly server: Transport; readonly listenAddress: string }>
 }
 
@@ -73,7 +73,7 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
     t.equal(one.length, bindingBytes)
   })
 
-  await check('a binding is of one connection alone', async (t, pair) => {
+  await check('each connection has its own binding', async (t, pair) => {
     const another = await pair.client.dial(pair.listener.address, pair.credentials, never)
     t.ok(Buffer.compare(another.binding, pair.dialled.connection.binding) !== 0)
     const late = await pair.nextAccepted()
@@ -81,7 +81,7 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
     late.destroy()
   })
 
-  await check('who has no certificate shows none, and is taken', async (t, pair) => {
+  await check('a client without a certificate is accepted and presents none', async (t, pair) => {
     const newcomer = await pair.client.dial(pair.listener.address, pair.authority.newcomer(), never)
     const late = await pair.nextAccepted()
     t.equal(late.certificate, undefined)
@@ -102,7 +102,7 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
     },
   )
 
-  await check('an end without a goodbye is `reset` at the other end', async (t, { dialled, accepted }) => {
+  await check('an abrupt close is `reset` at the other end', async (t, { dialled, accepted }) => {
     accepted.connection.destroy()
     t.equal((await dialled.ended).evidence, 'reset')
   })
@@ -115,12 +115,15 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
     t.equal(dialled.count + accepted.count, 0)
   })
 
-  await check('what was sent counts as buffered until it left, and leaving is told', async (t, { dialled, accepted }) => {
-    dialled.connection.send(filled(50_000))
-    await accepted.take(1)
-    await dialled.drained()
-    t.equal(dialled.connection.bufferedBytes, 0)
-  })
+  await check(
+    'sent bytes count as buffered until the connection reports that it has drained',
+    async (t, { dialled, accepted }) => {
+      dialled.connection.send(filled(50_000))
+      await accepted.take(1)
+      await dialled.drained()
+      t.equal(dialled.connection.bufferedBytes, 0)
+    },
+  )
 
   await check(
     'a closed listener takes nobody, and its address refuses',
@@ -164,11 +167,11 @@ interface Pair {
   readonly listener: Awaited<ReturnType<Transport['listen']>>
   readonly dialled: Recorder
   readonly accepted: Recorder
-  /** Of the dialling end. */
+  /** The credentials of the dialling end. */
   readonly credentials: Credentials
   readonly authority: TestAuthority
   nextAccepted(): Promise<Connection>
-  /** A message there and one back: whatever was under way before has arrived. */
+  /** Sends one message each way, so that all earlier messages have arrived. */
   roundTrip(): Promise<void>
 }
 
@@ -194,7 +197,7 @@ async function connect(client: Transport, server: Transport, listenAddress: stri
   return { client, server, listener, dialled, accepted, credentials, authority, nextAccepted, roundTrip }
 }
 
-/** Writes down what a connection tells its user. */
+/** Records a connection's events. */
 class Recorder {
   readonly connection: Connection
   readonly ended: Promise<ConnectionEnd>

@@ -33,7 +33,7 @@ t.test('a gap in the sequence opens the stream again, in the same session', asyn
   t.equal(manager.stateOf('web.3.1'), undefined, 'the message after the gap was not applied')
 })
 
-t.test('a stream that does not begin with everything ends the session instead of looping', async (t) => {
+t.test('a stream that does not begin with a complete message ends the session instead of looping', async (t) => {
   const { agent, manager, clock } = bench(t)
   manager.first = incremental(3, {})
   await agent.start()
@@ -46,7 +46,7 @@ t.test('a stream that does not begin with everything ends the session instead of
   t.equal(manager.hellos.length, 2)
 })
 
-t.test('it beats as often as it is told, and obeys a change', async (t) => {
+t.test('the agent sends heartbeats at the period that the manager sets, and follows a change', async (t) => {
   const { agent, manager, clock } = bench(t)
   await agent.start()
   await manager.until(() => manager.streams === 1)
@@ -95,7 +95,7 @@ t.test('tasks run on while there is no session', async (t) => {
   t.equal(agent.session, undefined)
   t.equal(driver.running.size, 1)
   t.same(driver.calls, ['prepare web.1.1', 'start web.1.1'])
-  // What happened meanwhile is told when someone listens again.
+  // Changes made without a session are reported in the next session.
   driver.unit('web.1.1').exit({ code: 9 })
   test.connectError = undefined
   await settle()
@@ -104,7 +104,7 @@ t.test('tasks run on while there is no session', async (t) => {
   t.equal(manager.reportOf('web.1.1')?.exitCode, 9)
 })
 
-t.test('a lost leader costs no wait; one that is lost again before a session opened does', async (t) => {
+t.test('the agent reconnects at once after losing the leader, but backs off the second time in a row', async (t) => {
   const { agent, manager, loseLeader, links, clock } = bench(t)
   await agent.start()
   await manager.until(() => manager.streams === 1)
@@ -170,7 +170,7 @@ t.test('failures in a row wait longer and longer, up to two seconds, and a sessi
   t.equal(links.length, tries + 1, 'the first wait again')
 })
 
-t.test('a report that fails is sent again in the next session, lower states never', async (t) => {
+t.test('a failed report is resent in the next session, without earlier states', async (t) => {
   const { agent, manager, driver, clock } = bench(t)
   manager.reportError = new Error('link error')
   manager.first = complete([aTask('web.1.1')])
@@ -202,7 +202,7 @@ t.test('an open, a beat or a report without an answer ends the session in bounde
   }
 })
 
-t.test('a leader that is busy is asked again when it said, not before', async (t) => {
+t.test('the agent waits as long as a busy leader asks before it retries', async (t) => {
   const { agent, manager, clock } = bench(t)
   manager.openError = new SkeinError('ERR_SKEIN_BUSY', 'too many', { limit: 'sessions', retryAfterMs: 7_000 })
   await agent.start()
@@ -216,7 +216,7 @@ t.test('a leader that is busy is asked again when it said, not before', async (t
   await manager.until(() => manager.hellos.length === 2)
 })
 
-t.test('a stream the manager ends ends the session', async (t) => {
+t.test('the session ends when the manager ends the assignment stream', async (t) => {
   const { agent, manager, clock } = bench(t)
   await agent.start()
   await manager.until(() => manager.streams === 1)

@@ -10,7 +10,7 @@ import type { ManualClock } from '../../lib/testing/manual-clock.js'
 import { bench } from './bench.js'
 import { aTask, complete, FakeDriver, FakeUnit, incremental, settle } from './fakes.js'
 
-/** Whether the agent has stopped within so long by its clock. */
+/** Whether the agent stops within `ms` on its own clock. */
 async function stopsWithin(ms: number, agent: Agent, clock: ManualClock): Promise<boolean> {
   let isStopped = false
   void agent.stop().then(() => {
@@ -36,7 +36,7 @@ t.test('an agent introduces its node, runs what it is assigned and reports every
   t.same(driver.calls, ['prepare web.1.1', 'start web.1.1'])
 })
 
-t.test('a node that has another address says so in another session, and its tasks run on', async (t) => {
+t.test('a node registers its new address in a new session, and its tasks keep running', async (t) => {
   let address = '10.0.0.1:7946'
   const { agent, manager, driver, clock } = bench(t, { address: () => address })
   agent.registerAnew()
@@ -61,7 +61,7 @@ t.test('an assignment for a driver the node does not have is rejected, naming th
   t.equal(manager.reportOf('web.1.1')?.message, 'this node has no driver "docker"; it has: fake')
 })
 
-t.test('a refusal while preparing rejects, one while starting fails, both with the reason', async (t) => {
+t.test('an error in prepare rejects the task and an error in start fails it, both with the reason', async (t) => {
   const { agent, manager, driver } = bench(t)
   driver.prepareError = new Error('command "foo" not found on PATH')
   manager.first = complete([aTask('web.1.1')])
@@ -84,7 +84,7 @@ t.test('a driver whose prepare() gives no unit has the task rejected, with what 
   t.match(manager.reports.flat().at(-1)?.message, /driver fake: .* no unit: it has no start, wait, stop, remove, logs/)
 })
 
-t.test('an agent that stops waits for a driver that hangs no longer than the grace and a little', async (t) => {
+t.test('a stopping agent gives up on a hung driver shortly after the grace period', async (t) => {
   const { agent, manager, driver, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -106,7 +106,7 @@ t.test('an agent that stops waits for a driver that hangs no longer than the gra
   )
 })
 
-t.test('a task wished ready is prepared, and started only when it is wished running', async (t) => {
+t.test('a task with desired state ready is prepared, and starts only when the desired state is running', async (t) => {
   const { agent, manager, driver } = bench(t)
   manager.first = complete([aTask('web.1.2', 'ready')])
   await agent.start()
@@ -118,20 +118,23 @@ t.test('a task wished ready is prepared, and started only when it is wished runn
   t.equal(driver.running.size, 1)
 })
 
-t.test('a task wished shutdown is stopped and reported as such; a lower wish later does not wake it', async (t) => {
-  const { agent, manager, driver } = bench(t)
-  manager.first = complete([aTask('web.1.1')])
-  await agent.start()
-  await manager.until(() => manager.stateOf('web.1.1') === 'running')
-  manager.push(incremental(1, { set: [aTask('web.1.1', 'shutdown')] }))
-  await manager.until(() => manager.stateOf('web.1.1') === 'shutdown')
-  manager.push(incremental(2, { set: [aTask('web.1.1', 'running')] }))
-  await settle()
-  t.equal(driver.running.size, 0)
-  t.same(driver.calls, ['prepare web.1.1', 'start web.1.1', 'stop web.1.1'])
-})
+t.test(
+  'a task with desired state shutdown is stopped and reported, and an earlier desired state does not restart it',
+  async (t) => {
+    const { agent, manager, driver } = bench(t)
+    manager.first = complete([aTask('web.1.1')])
+    await agent.start()
+    await manager.until(() => manager.stateOf('web.1.1') === 'running')
+    manager.push(incremental(1, { set: [aTask('web.1.1', 'shutdown')] }))
+    await manager.until(() => manager.stateOf('web.1.1') === 'shutdown')
+    manager.push(incremental(2, { set: [aTask('web.1.1', 'running')] }))
+    await settle()
+    t.equal(driver.running.size, 0)
+    t.same(driver.calls, ['prepare web.1.1', 'start web.1.1', 'stop web.1.1'])
+  },
+)
 
-t.test('a shutdown cancels a preparation that takes for ever, and what it makes later is thrown away', async (t) => {
+t.test('a shutdown cancels a hung prepare, and a unit that arrives later is removed', async (t) => {
   const { agent, manager, driver } = bench(t)
   const gate = deferred()
   driver.prepareGate = gate
@@ -166,7 +169,7 @@ t.test('removed tasks are stopped, removed and forgotten, also on disk', async (
   )
 })
 
-t.test('what the cluster does not know is stopped and forgotten', async (t) => {
+t.test('a task that the cluster does not know is stopped and forgotten', async (t) => {
   const { agent, manager, driver } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -202,7 +205,7 @@ t.test('a restarted agent takes over what its driver still runs, without startin
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
 })
 
-t.test('a restarted agent says of what ran and is gone that it failed, and does not run it again', async (t) => {
+t.test('a restarted agent reports a vanished task as failed, and does not run it again', async (t) => {
   const { agent, manager, again } = bench(t)
   manager.first = complete([aTask('web.1.1'), aTask('web.2.1', 'ready')])
   await agent.start()
@@ -221,7 +224,7 @@ t.test('a restarted agent says of what ran and is gone that it failed, and does 
   t.notOk(driver.calls.includes('start web.1.1'))
 })
 
-t.test('a restart finds the wish as it was last told', async (t) => {
+t.test('the last desired state survives a restart', async (t) => {
   const { agent, manager, driver, again } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -257,7 +260,7 @@ t.test(
   },
 )
 
-t.test('an agent whose state was wiped stops nothing it does not know and runs what it is told', async (t) => {
+t.test('an agent whose state was wiped stops no unknown task and runs its assignments', async (t) => {
   const { agent, manager, driver } = bench(t)
   manager.first = complete([aTask('web.1.7')])
   await agent.start()
@@ -266,7 +269,7 @@ t.test('an agent whose state was wiped stops nothing it does not know and runs w
   t.same(driver.calls, ['prepare web.1.7', 'start web.1.7'])
 })
 
-t.test('a task is remembered as starting before it is started', async (t) => {
+t.test('a task is stored as starting before it is started', async (t) => {
   const { agent, manager, driver, storage, again } = bench(t)
   manager.first = complete([aTask('web.1.1', 'ready')])
   await agent.start()
@@ -281,7 +284,7 @@ t.test('a task is remembered as starting before it is started', async (t) => {
   t.match(next.tasks(), [{ state: 'ready' }])
 })
 
-t.test('a unit that cannot be stopped is not called stopped until it is', async (t) => {
+t.test('a unit that fails to stop is not reported as stopped until it has stopped', async (t) => {
   const { agent, manager, driver, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -298,7 +301,7 @@ t.test('a unit that cannot be stopped is not called stopped until it is', async 
   t.equal(driver.running.size, 0)
 })
 
-t.test('a task assigned again while it is on its way out begins anew only when it is gone', async (t) => {
+t.test('a task assigned again during its removal starts only after the removal', async (t) => {
   const { agent, manager, driver } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -316,7 +319,7 @@ t.test('a task assigned again while it is on its way out begins anew only when i
   t.equal(driver.running.size, 1)
 })
 
-t.test('stop says goodbye, stops all tasks side by side, tells their ends, then closes drivers and disk', async (t) => {
+t.test('stop leaves the session, stops all tasks concurrently, reports them, then closes drivers and storage', async (t) => {
   const { agent, manager, driver, storage } = bench(t)
   const tasks = ['web.1.1', 'web.2.1', 'web.3.1'].map((id) => aTask(id))
   manager.first = complete([...tasks, aTask('web.4.1', 'ready')])
@@ -343,14 +346,14 @@ t.test('stop says goodbye, stops all tasks side by side, tells their ends, then 
   t.equal(storage.writes, writes, 'a second stop does nothing')
 })
 
-t.test('a task that ends with its peer has neither failed nor finished, whichever of them was told first', async (t) => {
+t.test('a task that ends with its peer is neither failed nor complete, whichever gets the signal first', async (t) => {
   for (const code of [143, 0, 1]) {
     const { agent, manager, driver, clock } = bench(t)
     manager.first = complete([aTask('web.1.1')])
     await agent.start()
     await manager.until(() => manager.stateOf('web.1.1') === 'running')
     await settle()
-    // As when the machine goes down: everybody is sent a signal. Only a task that obeys at once may be faster than its peer.
+    // A machine shutdown signals all processes. Only a task that exits at once can end before its peer notices.
     const isFirst = code === 143
     if (isFirst) driver.unit('web.1.1').exit({ code, why: 'killed by SIGTERM' })
     await settle()
@@ -377,7 +380,7 @@ t.test('a task that a signal ended while its peer lives on has failed', async (t
   t.match(manager.reportOf('web.1.1'), { message: 'killed by SIGTERM', exitCode: 143 })
 })
 
-t.test('no other session begins while a goodbye is on its way', async (t) => {
+t.test('no new session opens while the leave request is in flight', async (t) => {
   const { agent, manager, clock } = bench(t)
   await agent.start()
   await manager.until(() => manager.streams === 1)
@@ -394,7 +397,7 @@ t.test('no other session begins while a goodbye is on its way', async (t) => {
   t.equal(manager.hellos.length, 1)
 })
 
-t.test('stop ends also where the disk is full and a unit hangs', async (t) => {
+t.test('stop finishes even if the disk is full and a unit hangs', async (t) => {
   const { agent, manager, driver, storage, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -428,7 +431,7 @@ t.test('stop gives up on a manager that does not listen, and on a unit that cann
   t.equal(clock.pending, 0, 'no timer is left behind')
 })
 
-t.test('stop waits for no answer once nobody is left who could give one', async (t) => {
+t.test('stop waits for no answer once too few managers remain to give one', async (t) => {
   for (const gate of ['leaveGate', 'reportGate'] as const) {
     const { agent, manager, driver, clock } = bench(t)
     manager.first = complete([aTask('web.1.1')])
@@ -446,7 +449,7 @@ t.test('stop waits for no answer once nobody is left who could give one', async 
   }
 })
 
-t.test('stop waits no longer than a second for a manager that hears the goodbye and not how the tasks ended', async (t) => {
+t.test('stop waits at most a second for a manager that accepts the leave request but not the final reports', async (t) => {
   const { agent, manager, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -473,7 +476,7 @@ t.test('a node that was removed from the cluster stops its tasks and ends with t
   t.equal(driver.running.size, 0)
 })
 
-t.test('lines of a task are handed out, of an unknown one refused', async (t) => {
+t.test('logs returns the lines of a known task and refuses an unknown task', async (t) => {
   const { agent, manager } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -529,7 +532,7 @@ for (const memory of ['remembers', 'has lost'] as const) {
   })
 }
 
-t.test('a driver that cannot read old lines keeps no agent from starting', async (t) => {
+t.test('the agent starts even if a driver cannot read old logs', async (t) => {
   const driver = Object.assign(new FakeDriver(), { kept: () => Promise.reject(new Error('the disk is gone')) })
   const { agent, manager } = bench(t, { drivers: [driver] })
   manager.first = complete([aTask('web.1.1')])
@@ -537,7 +540,7 @@ t.test('a driver that cannot read old lines keeps no agent from starting', async
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
 })
 
-t.test('whoever follows the lines of a task that is being prepared gets them when it runs', async (t) => {
+t.test('following the log of a task that is being prepared yields its lines once it runs', async (t) => {
   const { agent, manager, driver } = bench(t)
   const gate = deferred()
   driver.prepareGate = gate
@@ -553,7 +556,7 @@ t.test('whoever follows the lines of a task that is being prepared gets them whe
   t.equal(await followed, 'line of web.1.1')
 })
 
-t.test('a driver that cannot say what it left running keeps the agent from starting', async (t) => {
+t.test('the agent does not start if a driver fails to recover its units', async (t) => {
   const driver = new FakeDriver()
   driver.recover = async () => {
     throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', 'cannot use /data', { dir: '/data' })
@@ -562,7 +565,7 @@ t.test('a driver that cannot say what it left running keeps the agent from start
   await t.rejects(agent.start(), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
 })
 
-t.test('a real driver runs under it, from assignment to exit code', async (t) => {
+t.test('the agent runs a task on a real driver, from assignment to exit code', async (t) => {
   const functions = { work: async () => 3 }
   const { agent, manager } = bench(t, { drivers: [inlineDriver({ functions })] })
   manager.first = complete([aTask('web.1.1', 'running', 'inline')])
@@ -587,7 +590,7 @@ t.test('two agents never run one attempt twice, however the first ended', async 
   t.ok(driver.unit('web.1.1') instanceof FakeUnit)
 })
 
-t.test('of a task that managers gave up a worker says what workers may say, also after a restart', async (t) => {
+t.test('a worker reports an orphaned task in a state that workers may report, also after a restart', async (t) => {
   const { agent, manager, again } = bench(t)
   manager.first = complete([{ ...aTask('web.1.1'), ended: 'orphaned' }])
   await agent.start()
@@ -598,7 +601,7 @@ t.test('of a task that managers gave up a worker says what workers may say, also
   t.match(manager.hellos[1]?.reports, [{ id: 'web.1.1', state: 'shutdown' }])
 })
 
-t.test('a full disk that no task can be remembered on ends the agent: each session would end the same', async (t) => {
+t.test('the agent ends if a full disk prevents storing tasks', async (t) => {
   const { agent, manager, driver, storage } = bench(t)
   await agent.start()
   await manager.until(() => manager.hellos.length === 1)
@@ -616,7 +619,7 @@ const oddEnds: readonly (readonly [name: string, end: unknown, exitCode: number,
   ['a reason without end', { code: 3, why: 'x'.repeat(5_000_000) }, 3, /^.{0,1000}$/],
 ]
 for (const [name, end, exitCode, message] of oddEnds) {
-  t.test(`a driver that says an end of ${name} harms no other task, and no later start`, async (t) => {
+  t.test(`a driver that reports an end of ${name} affects no other task and no later start`, async (t) => {
     const { agent, manager, driver, again } = bench(t)
     manager.first = complete([aTask('web.1.1')])
     await agent.start()
@@ -629,7 +632,7 @@ for (const [name, end, exitCode, message] of oddEnds) {
   })
 }
 
-t.test('an agent that stops does not wait for ever for what a driver should remove, or for its own end', async (t) => {
+t.test('a stopping agent does not wait forever for a driver to remove a unit or to close', async (t) => {
   const { agent, manager, driver, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   await agent.start()
@@ -646,7 +649,7 @@ t.test('an agent that stops does not wait for ever for what a driver should remo
   await stopped
 })
 
-t.test('a task whose disk is full as it begins is stopped with its agent, also where that takes two tries', async (t) => {
+t.test('a task that starts on a full disk is stopped with its agent, even if that takes two attempts', async (t) => {
   const { agent, manager, driver, storage, clock } = bench(t)
   manager.first = complete([aTask('web.1.1')])
   const start = FakeUnit.prototype.start
@@ -664,7 +667,7 @@ t.test('a task whose disk is full as it begins is stopped with its agent, also w
   t.equal(driver.running.size, 0)
 })
 
-t.test('nothing begins on an agent that has halted, however late its assignment was written', async (t) => {
+t.test('no task starts after a halt, however late its assignment was written', async (t) => {
   const { agent, manager, driver, storage } = bench(t)
   manager.first = complete([aTask('web.1.1'), aTask('web.3.1')])
   await agent.start()

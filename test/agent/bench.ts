@@ -15,7 +15,7 @@ export interface Bench {
   connectError: Error | undefined
   /** Aborts the newest link, as when the leader died. */
   loseLeader(): void
-  /** Another agent on the same storage and the same manager: what a restarted peer makes. */
+  /** Simulates a restart: a new agent with the same storage and the same manager. */
   again(driver?: RuntimeDriver, more?: Partial<AgentOptions>): Agent
 }
 

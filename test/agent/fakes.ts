@@ -87,7 +87,7 @@ export class FakeUnit implements Unit {
   }
 }
 
-/** A driver that does at once what it is told; the test may make it slow or unwilling. */
+/** A driver that completes every call at once, unless the test makes it delay or fail. */
 export class FakeDriver implements RuntimeDriver {
   readonly name = 'fake'
   readonly calls: string[] = []
@@ -132,7 +132,7 @@ export class FakeDriver implements RuntimeDriver {
   }
 }
 
-/** A leading manager under the test's thumb. Each open makes session s1, s2, … */
+/** A leader that the test controls. Sessions are named s1, s2, … */
 export class FakeManager implements SessionApi {
   readonly hellos: SessionHello[] = []
   readonly beats: string[] = []
@@ -143,7 +143,7 @@ export class FakeManager implements SessionApi {
   #streams: { session: string; push(message: Assignments): void; end(): void }[] = []
   readonly #watchers = new Set<() => void>()
   heartbeatMs = 1_000
-  /** What each beat is told of how lately the leader was sure to lead. */
+  /** The `ledAgoMs` returned for each heartbeat. */
   ledAgoMs: number | undefined
   openError: Error | undefined
   beatError: Error | undefined
@@ -225,7 +225,7 @@ export class FakeManager implements SessionApi {
     return this.reports.flat().findLast((report) => report.id === id)
   }
 
-  /** Resolves once the condition holds, looking again whenever the agent asks something. */
+  /** Resolves once the condition holds. Checks again after each call from the agent. */
   async until(holds: () => boolean): Promise<void> {
     while (!holds()) {
       const { promise, resolve } = deferred()
@@ -248,7 +248,7 @@ export interface LastingStorage {
   open(): Storage
   writes: number
   failure: Error | undefined
-  /** Writes wait for it. */
+  /** Writes wait for this promise. */
   gate: { readonly promise: Promise<void> } | undefined
 }
 

@@ -1,4 +1,4 @@
-/** Tasks that must not run without a manager: when their node stops them by itself. */
+/** Self-fencing: when a node stops the tasks that must not run without a manager. */
 import fc from 'fast-check'
 import t from 'tap'
 import { Fence, type FencedTask, ruleFence } from '../../lib/agent/fence.js'
@@ -13,7 +13,7 @@ import { aTask, complete, FakeUnit, incremental, settle } from './fakes.js'
 
 const afterMs = 10_000
 
-/** Its machine can be suspended: the monotonic clock stands still with its timers, the wall's goes on. */
+/** Simulates a suspended machine: the monotonic clock and the timers pause, and the wall clock continues. */
 class SuspendedClock extends SetClock {
   suspend(forMs: number): void {
     this.aheadMs += forMs
@@ -24,7 +24,7 @@ function fenced(task: AssignedTask, selfFenceAfterMs = afterMs): AssignedTask {
   return { ...task, spec: { ...task.spec, selfFenceAfterMs } }
 }
 
-/** Time passes, and what it sets off runs. */
+/** Advances the clock in steps, and lets pending work run. */
 async function pass({ clock }: Pick<Bench, 'clock'>, ms: number, stepMs = 250): Promise<void> {
   for (let passed = 0; passed < ms; passed += stepMs) {
     clock.advance(Math.min(stepMs, ms - passed))
@@ -32,7 +32,7 @@ async function pass({ clock }: Pick<Bench, 'clock'>, ms: number, stepMs = 250): 
   }
 }
 
-/** One task that stops itself, `web.1.1`, and one that does not, `web.2.1`, both running. */
+/** Starts a self-fencing task, `web.1.1`, and an ordinary task, `web.2.1`. */
 async function running(t: Parameters<typeof bench>[0], more: Parameters<typeof bench>[1] = {}): Promise<Bench> {
   const b = bench(t, more)
   b.manager.ledAgoMs = 0
@@ -52,7 +52,7 @@ function cutOff(b: Bench): void {
 
 const runs = ({ driver }: Bench, id: string): boolean => [...driver.running].some(({ task }) => task === id)
 
-t.test('the rule: a task is due when the last certain contact is as old as it says, by whichever clock says more', async (t) => {
+t.test('a task is due when the last confirmed contact reaches its limit on either clock', async (t) => {
   const tasks: FencedTask[] = [
     { id: 'a', afterMs: 5_000 },
     { id: 'b', afterMs: 20_000 },
@@ -78,7 +78,7 @@ t.test('the rule: a task is due when the last certain contact is as old as it sa
   t.same(ruleFence([], undefined, contact), { due: [], nextMs: undefined })
 })
 
-t.test('the rule never lets a task run past its time, and never asks to be woken after it', async () => {
+t.test('the rule never lets a task run past its deadline, and never schedules a check after it', async () => {
   const ms = fc.integer({ min: 0, max: 100_000 })
   fc.assert(
     fc.property(fc.array(ms), ms, ms, (times, silentMs, wallMs) => {
@@ -95,13 +95,13 @@ t.test('the rule never lets a task run past its time, and never asks to be woken
   )
 })
 
-t.test('while beats are answered by a leader that is sure of itself nothing is stopped', async (t) => {
+t.test('no task is stopped while a confirmed leader answers heartbeats', async (t) => {
   const b = await running(t)
   await pass(b, 60_000)
   t.ok(runs(b, 'web.1.1') && runs(b, 'web.2.1'))
 })
 
-t.test('cut off, it stops what must be stopped, counting from the last beat that was answered; the rest runs on', async (t) => {
+t.test('a partitioned worker stops only self-fencing tasks, counting from the last answered heartbeat', async (t) => {
   const b = await running(t)
   await pass(b, 3_000)
   const { beats } = b.manager
@@ -118,7 +118,7 @@ t.test('cut off, it stops what must be stopped, counting from the last beat that
   t.equal(b.driver.calls.filter((call) => call === 'start web.1.1').length, 1)
 })
 
-t.test('back again, it says what became of the task before it is ready, and does not run it again', async (t) => {
+t.test('a reconnecting worker reports the fenced task before it is ready, and does not run it again', async (t) => {
   const b = await running(t)
   cutOff(b)
   await pass(b, 2 * afterMs)
@@ -140,9 +140,9 @@ t.test('back again, it says what became of the task before it is ready, and does
   )
 })
 
-t.test('a leader that answers and can no longer be sure that it leads is none to count from', async (t) => {
+t.test('answers from a leader that cannot confirm its leadership do not extend the deadline', async (t) => {
   const b = await running(t)
-  // Each answer is as much later as the leader's last round to a majority is older.
+  // The leader keeps answering, but has not reached a majority since the start of this loop.
   for (let agoMs = 0; agoMs < afterMs; agoMs += 250) {
     b.manager.ledAgoMs = agoMs
     t.ok(runs(b, 'web.1.1'), `${agoMs}`)
@@ -154,14 +154,14 @@ t.test('a leader that answers and can no longer be sure that it leads is none to
   t.equal(b.manager.hellos.length, 1, 'in the same session')
 })
 
-t.test('a leader that says nothing of being sure is none to count from either', async (t) => {
+t.test('answers without ledAgoMs do not extend the deadline', async (t) => {
   const b = await running(t)
   b.manager.ledAgoMs = undefined
   await pass(b, afterMs + 1_000)
   t.notOk(runs(b, 'web.1.1'))
 })
 
-t.test('a machine that slept past the time stops the task as soon as it is awake, before it believes any answer', async (t) => {
+t.test('a machine that slept past the deadline stops the task on waking, before it accepts any answer', async (t) => {
   const clock = new SuspendedClock()
   const b = await running(t, { clock })
   await pass({ clock }, 2_000)
@@ -172,7 +172,7 @@ t.test('a machine that slept past the time stops the task as soon as it is awake
   t.ok(runs(b, 'web.2.1'))
 })
 
-t.test('of a sleep and an answer after it, the sleep counts first', async (t) => {
+t.test('an answer after a sleep does not save an overdue task', async (t) => {
   const clock = new SuspendedClock()
   const left = new Map<string, FencedTask>()
   const fence = new Fence({ clock, tasks: () => left.values(), stop: (id) => void left.delete(id) })
@@ -187,7 +187,7 @@ t.test('of a sleep and an answer after it, the sleep counts first', async (t) =>
   t.equal(clock.pending, 0)
 })
 
-t.test('an older answer that comes later takes nothing back', async (t) => {
+t.test('a late answer to an older request does not shorten the deadline', async (t) => {
   const clock = new ManualClock()
   const left = new Map<string, FencedTask>()
   const fence = new Fence({ clock, tasks: () => left.values(), stop: (id) => void left.delete(id) })
@@ -201,7 +201,7 @@ t.test('an older answer that comes later takes nothing back', async (t) => {
   t.equal(left.size, 0)
 })
 
-t.test('an answer that was under way while the machine slept counts from when it was asked for', async (t) => {
+t.test('an answer in flight during a sleep counts from the time of its request', async (t) => {
   const clock = new SuspendedClock()
   const b = await running(t, { clock })
   await pass({ clock }, 2_000)
@@ -212,7 +212,7 @@ t.test('an answer that was under way while the machine slept counts from when it
   t.ok(runs(b, 'web.1.1'), 'and beats go on')
 })
 
-t.test('a task that has not begun when the time is over never begins', async (t) => {
+t.test('a task that has not started by its deadline never starts', async (t) => {
   const b = bench(t)
   b.manager.ledAgoMs = 0
   b.manager.first = complete([fenced(aTask('web.1.1', 'ready'))])
@@ -227,14 +227,14 @@ t.test('a task that has not begun when the time is over never begins', async (t)
   t.notOk(b.driver.calls.includes('start web.1.1'))
 })
 
-t.test('an agent that ends and leaves its tasks to their driver does not leave those', async (t) => {
+t.test('stopping with leave-tasks still stops self-fencing tasks', async (t) => {
   const b = await running(t)
   await b.agent.stop({ drain: 'leave-tasks' })
   t.notOk(runs(b, 'web.1.1'))
   t.ok(runs(b, 'web.2.1'))
 })
 
-t.test('after a crash what was to run, and what still runs, is stopped before any manager is found', async (t) => {
+t.test('after a crash, pending and running self-fencing tasks are stopped before any manager is found', async (t) => {
   const crashed = bench(t)
   crashed.manager.ledAgoMs = 0
   crashed.manager.first = complete([fenced(aTask('web.1.1')), fenced(aTask('web.3.1', 'ready')), aTask('web.2.1')])
@@ -274,7 +274,7 @@ t.test(
   },
 )
 
-t.test('a task that cannot be stopped is tried again, and never said to be over while it runs', async (t) => {
+t.test('a failed stop is retried, and the task is never reported as ended while it runs', async (t) => {
   const b = await running(t)
   b.driver.stopErrors = 3
   cutOff(b)
@@ -286,7 +286,7 @@ t.test('a task that cannot be stopped is tried again, and never said to be over 
   t.equal(b.agent.tasks().find(({ id }) => id === 'web.1.1')?.state, 'shutdown')
 })
 
-t.test('no timer is left when no such task is', async (t) => {
+t.test('no timer remains when no self-fencing task remains', async (t) => {
   const b = await running(t)
   b.manager.push(incremental(1, { set: [fenced(aTask('web.1.1', 'shutdown'))] }))
   await b.manager.until(() => b.manager.stateOf('web.1.1') === 'shutdown')
@@ -301,7 +301,7 @@ t.test('no timer is left when no such task is', async (t) => {
   t.equal(b.clock.pending, withOut)
 })
 
-t.test('one that cannot be stopped is not called over, also when the cluster wished its end before the peer stops', async (t) => {
+t.test('a stuck task is not reported as ended at shutdown, even if the cluster had asked to stop it', async (t) => {
   const b = await running(t)
   b.driver.stopErrors = 1_000
   b.manager.push(incremental(1, { set: [{ ...fenced(aTask('web.1.1')), desired: 'shutdown' }] }))
@@ -315,7 +315,7 @@ t.test('one that cannot be stopped is not called over, also when the cluster wis
   t.equal(b.manager.stateOf('web.1.1'), 'running')
 })
 
-t.test('a disk that stalls as the task begins keeps nobody from stopping it in time', async (t) => {
+t.test('a task is fenced in time even if the disk stalls as it starts', async (t) => {
   const b = bench(t)
   b.manager.ledAgoMs = 0
   b.manager.first = complete([fenced(aTask('web.1.1'))])

@@ -32,7 +32,7 @@ t.test('a task gets copies of its secrets once the last of them is here', async 
   t.same((await vault.gather('other.1.1', [], never)).size, 0, 'a task without secrets waits for nothing')
 })
 
-t.test('what is dropped is overwritten and not found again', async (t) => {
+t.test('a dropped value is zeroed and no longer available', async (t) => {
   const vault = new PayloadVault('secret')
   const data = [1, 2, 3].map((byte) => Uint8Array.of(byte, byte))
   vault.take(data.map((bytes, index) => ({ id: 'abc'.charAt(index), data: bytes })))
@@ -42,7 +42,7 @@ t.test('what is dropped is overwritten and not found again', async (t) => {
   t.same(data, [Uint8Array.of(0, 0), Uint8Array.of(0, 0), Uint8Array.of(3, 3)])
 })
 
-t.test('what comes in pieces is there with the last, and of what is dropped or begins anew no piece is left', async (t) => {
+t.test('a value is complete with its last piece, and a drop or a new stream discards partial values', async (t) => {
   const vault = new PayloadVault('secret')
   const pieces = [1, 2, 3, 4].map((byte) => Uint8Array.of(byte))
   const [first, second, third, fourth] = pieces as [Uint8Array, Uint8Array, Uint8Array, Uint8Array]
@@ -62,7 +62,7 @@ t.test('what comes in pieces is there with the last, and of what is dropped or b
   t.same((await vault.gather('web.1.1', [{ id: 'b', target: 'b' }], never)).get('b'), Uint8Array.of(5), 'without what was before')
 })
 
-t.test('a secret that the cluster cannot give refuses the task; a task that is stopped waits no longer', async (t) => {
+t.test('an unavailable secret rejects the task, and a stopped task stops waiting', async (t) => {
   const vault = new PayloadVault('secret')
   const stop = new AbortController()
   const waiting = vault.gather('web.1.1', refs, stop.signal)

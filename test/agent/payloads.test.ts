@@ -55,7 +55,7 @@ t.test('the agent forgets a secret when the manager says that no task here needs
   t.ok(isGone(secret.data))
 })
 
-t.test('a stream that begins anew without a task takes its secret along', async (t) => {
+t.test('a new stream that omits a task drops the secret of that task', async (t) => {
   const { agent, manager } = bench(t)
   const secret = secretIn()
   manager.first = { ...complete([needy('web.1.1')]), secrets: [secret] }
@@ -68,7 +68,7 @@ t.test('a stream that begins anew without a task takes its secret along', async 
   t.ok(isGone(secret.data))
 })
 
-t.test('without a session it keeps only the secrets of tasks that are not over; when it stops, none', async (t) => {
+t.test('the agent keeps only the secrets of unfinished tasks without a session, and none after stop', async (t) => {
   const world = bench(t)
   const { agent, manager, driver } = world
   const [kept, over] = [secretIn(), { id: 'secret000002', data: Buffer.from(text) }]
@@ -89,7 +89,7 @@ t.test('without a session it keeps only the secrets of tasks that are not over; 
   t.ok(isGone(kept.data))
 })
 
-t.test('what an agent remembers on disk names secrets by id and holds no value', async (t) => {
+t.test('the agent stores the ids of secrets on disk, but never their values', async (t) => {
   const { agent, manager, storage } = bench(t)
   manager.first = { ...complete([needy('web.1.1')]), secrets: [secretIn()] }
   await agent.start()
@@ -117,7 +117,7 @@ t.test('a task is prepared when both its secrets and its configs have come', asy
   await manager.until(() => manager.stateOf('web.1.1') === 'running')
 })
 
-t.test('a function finds its configs in its context, as copies that are nobody else’s', async (t) => {
+t.test('a function finds private copies of its configs in its context', async (t) => {
   const read: string[] = []
   const driver = inlineDriver({
     functions: {
@@ -136,7 +136,7 @@ t.test('a function finds its configs in its context, as copies that are nobody e
   t.same(read, ['listen 80;', 'listen 80;'])
 })
 
-t.test('a config the cluster cannot give refuses the task, naming it', async (t) => {
+t.test('an unavailable config rejects the task, and the error names the config', async (t) => {
   const { agent, manager } = bench(t)
   manager.first = { ...complete([configured('web.1.1')]), secrets: [secretIn()], configs: [{ id: 'config000001' }] }
   await agent.start()

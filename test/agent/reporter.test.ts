@@ -79,7 +79,7 @@ t.test('a failed message loses nothing, and the next session begins with everyth
   t.same(last.sort(), ['a failed', 'b running'])
 })
 
-t.test('a forgotten task is not spoken of again', async (t) => {
+t.test('a forgotten task is not reported again', async (t) => {
   const reporter = new Reporter()
   reporter.update(report('a', 'running'))
   reporter.forget('a')
@@ -90,7 +90,7 @@ t.test('a forgotten task is not spoken of again', async (t) => {
   t.equal(messages, 0)
 })
 
-t.test('whatever order states come in, what is sent of a task only rises, until it has ended', async (t) => {
+t.test('the reported states of a task only advance, in whatever order updates arrive', async (t) => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...taskStates), fc.boolean())),
@@ -120,7 +120,7 @@ t.test('whatever order states come in, what is sent of a task only rises, until 
   )
 })
 
-t.test('a first word carries what is not acknowledged, ends first, as many as asked for', async (t) => {
+t.test('due returns unacknowledged reports up to the limit, terminal states first', async (t) => {
   const reporter = new Reporter()
   reporter.update(report('a', 'running'))
   reporter.update(report('b', 'failed'))

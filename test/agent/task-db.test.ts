@@ -7,7 +7,7 @@ import { aTask } from './fakes.js'
 
 const row = (id: string): TaskRow => ({ task: aTask(id), report: { id, state: 'running', message: 'started' } })
 
-t.test('a row comes back as it was written, also where it holds nothing', async (t) => {
+t.test('a row is read back as it was written, including undefined fields', async (t) => {
   const db = new TaskDb(new MemoryStorage())
   const full: TaskRow = {
     task: {
@@ -106,7 +106,7 @@ t.test(
   },
 )
 
-t.test('rows of an earlier version, which wrote no digest, are whole', async (t) => {
+t.test('rows from an earlier release without a digest count as intact', async (t) => {
   const storage = new MemoryStorage()
   await storage.batch([{ type: 'put', key: makeKey('agent', 'task', 'a.1.1'), value: encode(row('a.1.1')) }], { sync: false })
   const db = new TaskDb(storage)
@@ -114,7 +114,7 @@ t.test('rows of an earlier version, which wrote no digest, are whole', async (t)
   t.notOk(db.hasForgotten)
 })
 
-t.test('on level, rows are there after the directory was closed and opened again', async (t) => {
+t.test('rows survive closing and reopening LevelDB', async (t) => {
   const dir = t.testdir()
   const before = new TaskDb(await LevelStorage.open(dir))
   await before.write({ put: [row('a.1.1')] })

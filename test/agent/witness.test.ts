@@ -4,7 +4,7 @@ import { deferred } from '../../lib/base/deferred.js'
 import { bench } from './bench.js'
 import { aTask, complete, incremental, settle } from './fakes.js'
 
-/** Writes down what it is told: the wish where it is not `running`, and the state. */
+/** Records each notification: the desired state unless it is `running`, and the observed state. */
 function listener(): { readonly witness: TaskWitness; news(): string[] } {
   const told: string[] = []
   return {
@@ -49,7 +49,7 @@ t.test(
   },
 )
 
-t.test('after a restart a witness is told of what became of the tasks of before', async (t) => {
+t.test('after a restart the witness receives the states of the restored tasks', async (t) => {
   const first = bench(t)
   first.manager.first = complete([aTask('web.1.1')])
   await first.agent.start()

@@ -29,7 +29,7 @@ function fullWorld(): FakeWorld {
   return world
 }
 
-t.test('each table, to the letter', async (t) => {
+t.test('each table matches its expected text exactly', async (t) => {
   const cases: readonly (readonly [line: string, expected: string])[] = [
     [
       'node ls',
@@ -237,7 +237,7 @@ t.test('removing several goes on after a failure, and fails in the end', async (
   t.match(world.err(), /lone was removed[\s\S]*no service "neither"[\s\S]*✖ ERR_SKEIN_NOT_FOUND: no service "nope"/)
 })
 
-t.test('a failure gives its code and words, and the exit code of its kind', async (t) => {
+t.test('a failure prints its code and message, and exits with the matching exit code', async (t) => {
   const cases: readonly (readonly [failure: Error, exit: number])[] = [
     [new SkeinError('ERR_SKEIN_FORBIDDEN', 'no', { role: 'worker', verb: 'x' }), 1],
     [new SkeinError('ERR_SKEIN_PRECONDITION', 'no', { what: 'x' }), 1],
@@ -262,7 +262,7 @@ t.test('a failure gives its code and words, and the exit code of its kind', asyn
   }
 })
 
-t.test('an error without a code is said to be unexpected', async (t) => {
+t.test('an error without a code is reported as unexpected', async (t) => {
   const world = fullWorld()
   world.state.failures.set('status', new TypeError('x is not a function'))
   t.equal(await run(world, 'status'), 1)

@@ -90,7 +90,7 @@ t.test('a deploy creates the configs of the file before its services', async (t)
   t.match(world.out(), /^\+ config shop_app created\n\+ shop_web created\n/)
 })
 
-t.test('a config that is there as wished is left, and one with other labels gets them', async (t) => {
+t.test('a matching config is left unchanged, and a config with different labels is relabelled', async (t) => {
   const same = shop(t, config('shared', 'x'), config('shop_app', 'listen 80;', own))
   t.equal(await run(same, 'stack deploy -c stack.yaml shop'), 0, same.err())
   t.match(writes(same), [{ verb: 'services.create' }])
@@ -100,7 +100,7 @@ t.test('a config that is there as wished is left, and one with other labels gets
   t.match(labelled.out(), /^~ config shop_app updated\n/)
 })
 
-t.test('other data under the name, another’s config, and an external one that is not there change nothing', async (t) => {
+t.test('a deploy changes nothing if a config has different data, has another owner, or is external and missing', async (t) => {
   const cases = [
     [
       [config('shared', 'x'), config('shop_app', 'other', own)],
@@ -117,7 +117,7 @@ t.test('other data under the name, another’s config, and an external one that 
   }
 })
 
-t.test('stack rm takes the stack’s configs along, after its services; configs alone are a stack too', async (t) => {
+t.test('stack rm removes configs after services, even if the stack has only configs', async (t) => {
   const world = shop(t, config('shared', 'x'), config('shop_app', 'x', own))
   const spec = { name: 'shop_web', labels: own, task: { command: ['node'] } }
   world.state.services = [fakeService('shop_web', { spec })]

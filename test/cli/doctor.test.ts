@@ -45,7 +45,7 @@ const all = [m1, m2, m3, w1]
 const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load: well(load) })
 const down = { state: 'down', load: undefined } as const
 
-t.test('what is fine, what wants a look, and what speaks against a stop', async (t) => {
+t.test('findings are classified as fine, watch or stop', async (t) => {
   type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], words: RegExp]
   const rows: readonly Row[] = [
     ['three managers', factsWith(all), 'quorum', 'fine', /^3 of 3 managers answer, and 2 are needed$/],
@@ -159,7 +159,7 @@ t.test('what is fine, what wants a look, and what speaks against a stop', async 
   }
 })
 
-t.test('the limits follow from what the cluster bears', async (t) => {
+t.test('the thresholds match what the cluster tolerates', async (t) => {
   const leastLeftMs = Math.min(lifetimes.nodeMs, lifetimes.ephemeralMs) * (1 - renewalWindow.to)
   t.ok(limits.certificateLeftMs.watch < leastLeftMs, 'a certificate that is renewed in time is no alarm')
   t.equal(limits.clockMs.stop, lifetimes.backdateMs)

@@ -43,7 +43,7 @@ t.test('service endpoints says where tasks answer, which are to stop, and whose 
   t.match(JSON.parse(json.out()), { items: [{ task: 'id-web.1.1', eligible: true }, { host: '::1' }, { state: 'draining' }] })
 })
 
-t.test('endpoints of a service that is not there are no empty list', async (t) => {
+t.test('asking for the endpoints of a missing service fails', async (t) => {
   const nobody = world()
   t.equal(await run(nobody, 'service endpoints nobody'), 1)
   t.match(nobody.err(), /ERR_SKEIN_NOT_FOUND/)

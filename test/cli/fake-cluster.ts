@@ -37,7 +37,7 @@ export interface FakeState {
   stale: boolean
   /** What converge yields, by service name; an error at the end is thrown. */
   converge: (service: string, signal: AbortSignal | undefined) => AsyncIterable<Progress>
-  /** The same for the ends of a removed service or a drained node, by its id. */
+  /** The progress of a removed service or a drained node, by id. */
   ends: (id: string) => AsyncIterable<Progress>
   /** Thrown by the call of this name, as `services.create`. */
   failures: Map<string, Error>
@@ -148,7 +148,7 @@ export function fakeState(): FakeState {
   }
 }
 
-/** A Cluster in memory: enough of the real one's manners for the command line to be tried without peers. */
+/** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState): Cluster {
   const heard = (verb: string, ...args: readonly unknown[]): void => {
     state.calls.push({ verb, args })

@@ -9,7 +9,7 @@ export interface FakeWorld extends CliWorld {
   readonly state: FakeState
   readonly out: () => string
   readonly err: () => string
-  /** What connect was asked for. */
+  /** The URLs passed to `connect`. */
   readonly urls: string[]
   /** How many connections are still open. */
   readonly open: () => number

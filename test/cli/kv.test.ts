@@ -26,7 +26,7 @@ t.test('a list of many pieces is printed whole in every format', async (t) => {
   }
 })
 
-t.test('of large values a terminal is given no more than fits, and a pipe all', async (t) => {
+t.test('large values are truncated on a terminal and printed whole to a pipe', async (t) => {
   const value = encoder.encode('é'.repeat(50_000))
   const narrow = worldOf(100, () => value, { columns: 60 })
   t.equal(await run(narrow, 'kv ls'), 0)
@@ -38,7 +38,7 @@ t.test('of large values a terminal is given no more than fits, and a pipe all', 
   t.ok(piped.out().includes('é'.repeat(50_000)))
 })
 
-t.test('what is no text is said to be binary, by its beginning', async (t) => {
+t.test('a value is shown as binary if its first bytes are not text', async (t) => {
   const values = [
     new Uint8Array([0xff, 0xfe]),
     encoder.encode('a\0b'),

@@ -77,7 +77,7 @@ t.test('--timestamps begins each line with its time', async (t) => {
   t.equal(made.out(), '2026-01-31T12:00:00.000Z abcdefghijkl.1.7@m1 | hello\n')
 })
 
-t.test('as JSON what has an end is one value on stdout, and with jsonl or --follow every line is one', async (t) => {
+t.test('--format json prints one value, and jsonl or --follow prints one value per line', async (t) => {
   const whole = world()
   t.equal(await run(whole, 'service logs web --format json'), 0)
   t.match(JSON.parse(whole.out()), { items: [{ text: 'hello' }, { stream: 'stderr' }] })
@@ -109,7 +109,7 @@ t.test('--follow, --tail and --since reach the call', async (t) => {
   }
 })
 
-t.test('Ctrl-C is how following ends: exit 130 without a word', async (t) => {
+t.test('Ctrl-C ends --follow silently with exit code 130', async (t) => {
   const made = world()
   made.state.logLines = async function* () {
     yield* made.state.logs.slice(0, 1)

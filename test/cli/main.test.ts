@@ -37,7 +37,7 @@ t.test(
   'the join string of a peer that runs is not in the list of processes',
   { skip: process.platform !== 'linux' && 'no /proc' },
   async (t) => {
-    // It waits for two others who never come.
+    // The peer waits for two other peers that never start.
     const join = `skein://${makeFoundingToken()}@127.0.0.1:1`
     const args = [main, 'up', '--dir', t.testdir(), '--listen', '127.0.0.1:0', '--expect', '3', '--join', join]
     const child = spawn(process.execPath, args, { stdio: 'ignore' })

@@ -28,7 +28,7 @@ t.test('a table may have more rows than a function may have arguments', (t) => {
   t.end()
 })
 
-t.test('on a narrow terminal only the last column gives way, and not below eight', (t) => {
+t.test('a narrow terminal truncates only the last column, to no fewer than eight characters', (t) => {
   const rows = [{ name: 'a-long-name', why: 'a reason that is longer than the terminal' }]
   t.equal(table(rows, columns, { width: 30, paint: plain }), 'NAME         WHY\na-long-name  a reason that is…\n')
   t.equal(table(rows, columns, { width: 10, paint: plain }), 'NAME         WHY\na-long-name  a reaso…\n')
@@ -52,7 +52,7 @@ t.test('colours only on a terminal, and never with NO_COLOR', (t) => {
   t.end()
 })
 
-t.test('what a task says cannot steer the terminal', (t) => {
+t.test('text from a task cannot control the terminal', (t) => {
   t.equal(printable('a\u001b[2Jb\r\nc\u009bd'), 'a [2Jb c d')
   t.end()
 })

@@ -47,7 +47,7 @@ t.test('raft verify of a whole log exits 0, of a damaged one 1 and says where, w
   t.same(await readFile(file), bytes, 'it was only looked at')
 })
 
-t.test('raft dump prints each record, keeps values to itself, and takes a range', async (t) => {
+t.test('raft dump prints each record, hides values, and takes a range', async (t) => {
   const dir = await stoppedManager(t)
   const world = fakeWorld()
   t.equal(await run(world, `raft dump ${dir}`), 0, world.err())
@@ -90,7 +90,7 @@ t.test('a directory in use, one without a log, and one that is not there are ref
   t.equal(await run(usage, `raft dump ${dir} --from -1`), 2)
 })
 
-t.test('a log that skein/raft uses alone is looked at only once it is closed', async (t) => {
+t.test('a log of standalone skein/raft can be inspected only after it is closed', async (t) => {
   const dir = freshDir(t)
   const { disk } = await RaftDisk.open({ dir, clusterId: 'c1u2s3t4e5r6', nodeId: 1 })
   await disk.append([{ hardState: { term: 1, vote: 1, commit: 0 } }])
@@ -130,7 +130,7 @@ t.test('raft recover says what it would do, does it with --yes, and refuses when
   t.equal(peer.status().quorum.voters, 1)
 })
 
-/** A second voter at the end of the log, not known to be committed: alone this manager has no majority any more. */
+/** Appends an uncommitted second voter to the log, so that this manager alone is no longer a majority. */
 async function addLostManager(dir: string): Promise<void> {
   const { cluster: clusterId, raftId: nodeId } = JSON.parse(await readFile(join(dir, 'identity.json'), 'utf8')) as {
     readonly cluster: string

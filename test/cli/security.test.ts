@@ -16,7 +16,7 @@ t.test('token rotate prints the next join string, and nothing else with -q', asy
   t.equal(await run(fakeWorld(), 'token rotate king'), 2)
 })
 
-t.test('ca show and ca rotate say which root issues and whom a rotation waits for, ca rotate also how to go on', async (t) => {
+t.test('ca show and ca rotate print the issuing root and the pending nodes, and ca rotate also the next steps', async (t) => {
   const [fresh, old] = ['cd', 'ab'].map((pair) => pair.repeat(32)) as [string, string]
   const notAfter = new Date(Date.UTC(2046, 10, 21))
   const authority = {

@@ -37,7 +37,7 @@ t.test('every flag of service create arrives in the spec, exactly', async (t) =>
   })
 })
 
-t.test('--env-file is read as Compose reads it; what it lacks is said, what is not text is refused', async (t) => {
+t.test('--env-file is read as in Compose, warns of unset variables and refuses invalid text', async (t) => {
   const cwd = t.testdir({
     'a.env': "COLOUR=#ff0000\nKEY='one\ntwo'\nPASSWORD=tea$pot\n",
     'b.env': 'BOTH=$COLOUR/$SHELL_VAR\n',
@@ -171,7 +171,7 @@ t.test(
   },
 )
 
-t.test('a slot that fails again and again says each reason once; one that is replaced says that it runs again', async (t) => {
+t.test('a failing slot prints each reason once, and a replaced slot prints running again', async (t) => {
   const follow = async (states: readonly (readonly [state: string, node: string, why: string])[]): Promise<string> => {
     const world = fakeWorld()
     world.state.converge = async function* () {
@@ -221,7 +221,7 @@ t.test('scaling down says which slots are gone', async (t) => {
 
 const stopping = { task: 'id-web.1.1', name: 'web.1', node: 'w1', state: 'running' } as const
 
-t.test('rm waits for the processes, names one that takes its time, and one that nobody can ask', async (t) => {
+t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that are down', async (t) => {
   const world = fakeWorld()
   world.state.services = [fakeService('web')]
   const away = { ...stopping, task: 'id-web.2.1', name: 'web.2', node: 'w2' }
@@ -268,7 +268,7 @@ t.test('a process that does not end within --timeout exits 124; the service is r
   t.match(world.err(), /web was removed\n✖ ERR_SKEIN_NOT_CONVERGED: web: web\.1 has not ended yet/)
 })
 
-t.test('several services are waited for together, and each failure is told', async (t) => {
+t.test('several services are awaited together, and each failure is reported', async (t) => {
   const world = fakeWorld()
   world.state.services = [fakeService('a'), fakeService('b'), fakeService('c')]
   const { converge } = world.state
@@ -284,7 +284,7 @@ t.test('several services are waited for together, and each failure is told', asy
   t.match(JSON.parse(world.out()), { error: { message: 'a: 0 of 1' } })
 })
 
-t.test('restart replaces the tasks of each service; update --force does where the update itself does not', async (t) => {
+t.test('restart replaces the tasks of each service, and so does update --force without changes', async (t) => {
   const restarts = async (line: string): Promise<unknown> => {
     const world = fakeWorld()
     world.state.services = [fakeService('a'), fakeService('b')]
@@ -327,7 +327,7 @@ t.test('-q waits in silence and prints the id', async (t) => {
   t.equal(world.out(), 'id-web\n')
 })
 
-t.test('as JSON the service and what came of waiting are one object; words stay on stderr', async (t) => {
+t.test('JSON output has the service and the wait result in one object, and messages stay on stderr', async (t) => {
   const world = fakeWorld()
   t.equal(await run(world, 'service create --format json --name web -- x'), 0)
   t.match(JSON.parse(world.out()), { id: 'id-web', name: 'web', running: 1, desired: 1, converged: true, tookMs: 0 })
@@ -350,7 +350,7 @@ t.test('restart attempts that are used up exit 4 and name the logs of the failin
   t.equal(world.out(), '')
 })
 
-t.test('of a task that never started there are no logs to read', async (t) => {
+t.test('no logs are suggested for a task that never started', async (t) => {
   const world = fakeWorld()
   const task = fakeTask('bad', 1, { observed: 'rejected' })
   world.state.converge = failing(new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'bad: gave up on bad.1', { task }))
@@ -382,7 +382,7 @@ t.test('Ctrl-C stops following, says that the service goes on, and exits 130', a
   t.match(world.err(), /web goes on by itself; nothing is undone[\s\S]*ERR_SKEIN_ABORTED: interrupted by SIGINT/)
 })
 
-t.test('a call that listens to no signal is left behind: at Ctrl-C, at a second Ctrl-C, and past --timeout', async (t) => {
+t.test('a call that ignores its signal is abandoned at Ctrl-C, at a second Ctrl-C, and after --timeout', async (t) => {
   const endless = async function* (): AsyncGenerator<Progress> {
     yield { desired: 1, running: 0, phase: 'rolling', slots: [] }
     await new Promise(() => undefined)

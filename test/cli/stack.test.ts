@@ -39,7 +39,7 @@ const writes = (world: FakeWorld): readonly string[] =>
     .map(({ verb, args }) => `${verb} ${typeof args[0] === 'object' ? (args[0] as { name?: string }).name : String(args[0])}`)
     .filter((call) => /create|replace|remove/.test(call))
 
-t.test('the label written in the command line is the one of the stack reader', async (t) => {
+t.test('the CLI and the stack reader use the same stack label', async (t) => {
   t.equal(stackLabel, namespaceLabel)
 })
 
@@ -141,7 +141,7 @@ t.test('all services are waited for together, in the time that is left; removed 
   t.match(world.out(), /✔ shop_gone: its processes have ended\n$/)
 })
 
-t.test('a service that fails hides no other, and what gave up decides the exit code', async (t) => {
+t.test('all failing services are reported, and exhausted restarts decide the exit code', async (t) => {
   const world = worldIn(t.testdir({ 'stack.yaml': file }))
   const failures: Readonly<Record<string, SkeinError>> = {
     shop_new: new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'shop_new: 0 of 1 run', { service: 'shop_new', running: 0, desired: 1 }),

@@ -4,7 +4,7 @@ import { type ErrorCode, SkeinError } from '../../lib/base/errors.js'
 import { outlivesTerminal, type Traces } from '../../lib/cli/hangup.js'
 import { deservesRestart } from '../../lib/cli/restart.js'
 
-t.test('a peer outlives its terminal if whoever started it ignored SIGHUP', (t) => {
+t.test('a peer outlives its terminal if it was started with SIGHUP ignored', (t) => {
   const nothing: Traces = { own: undefined, parent: undefined, stdin: undefined, command: undefined }
   const status = (mask: string): string => `Name:\tnode\nSigBlk:\t0000000000000000\nSigIgn:\t${mask}\nSigCgt:\t0000000108004602\n`
   const rows: [name: string, traces: Partial<Traces>, outlives: boolean][] = [
@@ -26,7 +26,7 @@ t.test('a peer outlives its terminal if whoever started it ignored SIGHUP', (t) 
   t.end()
 })
 
-t.test('a failure that lasts until somebody changes something deserves no restart', (t) => {
+t.test('a permanent failure is not worth a restart', (t) => {
   const error = (code: ErrorCode): SkeinError => new SkeinError(code, 'words', {} as never)
   for (const code of ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_REMOVED', 'ERR_SKEIN_LOCKED'] as const)
     t.equal(deservesRestart(error(code)), false, code)

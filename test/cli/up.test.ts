@@ -56,7 +56,7 @@ function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof 
   return { world, options, ended, ready: ready.promise, stops: () => stops }
 }
 
-t.test('up says in one JSON line who it is and how to join, and stops its peer when told to', async (t) => {
+t.test('up prints its identity and join strings in one JSON line, and stops its peer on a signal', async (t) => {
   const { world, options, ready, stops } = peerWorld()
   const code = run(
     world,
@@ -112,7 +112,7 @@ t.test(
   },
 )
 
-t.test('no journal is told a join string unasked: who took its disk would be a manager', async (t) => {
+t.test('join strings are not written to a log without --invite', async (t) => {
   const start = async (line: string, tty: boolean): Promise<string> => {
     const { world, ready } = peerWorld({}, { tty })
     const code = run(world, line)
@@ -129,7 +129,7 @@ t.test('no journal is told a join string unasked: who took its disk would be a m
   t.match(await start('up --invite', false), '--join skein://manager@')
 })
 
-t.test('a peer with a passphrase that has no memory for a key names only commands that reach it', async (t) => {
+t.test('a peer with a passphrase and no memory file system suggests only commands that can reach it', async (t) => {
   const env = { SKEIN_PASSPHRASE: 'open sesame' }
   const cases: readonly (readonly [tty: boolean, role: 'manager' | 'worker', words: RegExp])[] = [
     [true, 'manager', /skein status --connect skein:\/\/manager@/],
@@ -147,14 +147,14 @@ t.test('a peer with a passphrase that has no memory for a key names only command
   }
 })
 
-t.test('an empty SKEIN_JOIN is refused: whoever means to join would found a cluster', async (t) => {
+t.test('an empty SKEIN_JOIN is refused instead of founding a cluster', async (t) => {
   const { world, options } = peerWorld({}, { env: { SKEIN_JOIN: '' } })
   t.equal(await run(world, 'up'), 2)
   t.match(world.err(), /SKEIN_JOIN is set and empty/)
   t.same(options, [])
 })
 
-t.test('an empty SKEIN_PASSPHRASE is refused: whoever means to seal the keys would leave them open', async (t) => {
+t.test('an empty SKEIN_PASSPHRASE is refused instead of leaving the keys unencrypted', async (t) => {
   const { world, options } = peerWorld({}, { env: { SKEIN_PASSPHRASE: '' } })
   t.equal(await run(world, 'up'), 2)
   t.match(world.err(), /SKEIN_PASSPHRASE is set and empty/)
@@ -189,7 +189,7 @@ t.test('a second signal does not wait for the peer to stop', async (t) => {
   t.match(world.err(), /SIGINT: stopping; once more to stop at once/)
 })
 
-t.test('every failure to start gives its code and words, and exits 1, or 78 where no restart helps', async (t) => {
+t.test('a failed start prints its code and message, and exits 1, or 78 if no restart can help', async (t) => {
   const failures = [
     new SkeinError('ERR_SKEIN_PORT_IN_USE', 'taken', { address: 'a:1' }),
     new SkeinError('ERR_SKEIN_DIR_IN_USE', 'held', { dir: 'd' }),
@@ -216,7 +216,7 @@ t.test('a peer that fails later ends the command with its error', async (t) => {
   t.match(world.err(), /ERR_SKEIN_STORAGE: disk is gone/)
 })
 
-t.test('told to stop while it starts, it ends 130 and the start hears of it', async (t) => {
+t.test('a signal during startup aborts the start and exits 130', async (t) => {
   const asked = deferred<AbortSignal>()
   const { world } = peerWorld(
     {},
@@ -254,7 +254,7 @@ t.test('demo hands over its flags and its exit code', async (t) => {
   }
 })
 
-t.test('what a peer warns of, as what it waits for, is said on standard error', async (t) => {
+t.test('the warnings of a peer are printed on stderr', async (t) => {
   const { world, options, ready } = peerWorld()
   const code = run(world, 'up --dir d --format json')
   await ready
@@ -265,7 +265,7 @@ t.test('what a peer warns of, as what it waits for, is said on standard error', 
   t.equal(await code, 0)
 })
 
-t.test('a manager says who leads, which nodes come and go, and which tasks fail, each with its time', async (t) => {
+t.test('a manager logs leader changes, node changes and task failures with timestamps', async (t) => {
   const told = deferred()
   const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
   const { world, ready } = peerWorld({
@@ -282,7 +282,7 @@ t.test('a manager says who leads, which nodes come and go, and which tasks fail,
   t.match(world.err(), /^\d{4}-\d\d-\d\dT\S+Z id-m2 leads \(term 3\)\n\S+Z node w1 is down: its process died$/m)
 })
 
-t.test('wrong flags exit 2, whoever finds them wrong; an empty directory is one', async (t) => {
+t.test('wrong flags exit 2 wherever they are detected, including an empty --dir', async (t) => {
   const refusal = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'managers: expected 1 or more', { option: 'managers', got: 0 })
   const { world } = peerWorld({}, { createPeer: () => Promise.reject(refusal) })
   t.equal(await run(world, 'up --dir d --managers 0'), 2)

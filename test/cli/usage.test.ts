@@ -57,7 +57,7 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
   }
 })
 
-t.test('words of Docker are understood, or what they are here is said', async (t) => {
+t.test('Docker commands and flags either work or get a hint at their equivalent', async (t) => {
   const cases: readonly (readonly [line: string, words: RegExp])[] = [
     ['service stop web', /unknown command 'stop'[\s\S]*here: skein service scale NAME=0/],
     ['kv delete a', /here: rm removes/],
@@ -129,7 +129,7 @@ t.test(
   },
 )
 
-t.test('a join string that was typed leaves the list of processes', async (t) => {
+t.test('a join string given as an argument is hidden from the process list', async (t) => {
   const titles: string[] = []
   const world = fakeWorld({ setTitle: (title) => void titles.push(title) })
   await run(world, 'status')
@@ -172,7 +172,7 @@ t.test('a command may be given more time than one call may', async (t) => {
   t.equal(session.call.deadlineMs, 3_600_000)
 })
 
-t.test('who reads no further has read enough; help that was asked for is no failure', async (t) => {
+t.test('neither a closed stdout nor requested help is a failure', async (t) => {
   const world = fakeWorld({
     connect: (_url, { signal }) =>
       new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error))),

@@ -93,7 +93,7 @@ services:
   t.match(findings.notHonoured, [{ path: 'services.other.configs[1].mode' }, { path: 'services.other.configs[1].uid' }])
 })
 
-t.test('a name that the stack’s makes too long is refused before anything is asked of the cluster', async (t) => {
+t.test('a name that is too long with the stack prefix is refused before contacting the cluster', async (t) => {
   const { findings } = read(`services: {a: {command: x}}\nconfigs: {${'x'.repeat(60)}: {content: x}}\n`)
   t.match(findings.problems, [{ line: 2, why: /1 to 64 letters/ }])
 })
@@ -135,7 +135,7 @@ configs:
   t.match(message, /stack\.yaml:7 {2}configs\.blank\.environment: .*at least one byte/)
 })
 
-t.test('a deploy creates what is not there, relabels what is, and touches neither other data nor another’s config', async (t) => {
+t.test('a deploy creates missing configs, relabels existing ones, and leaves differing or foreign configs alone', async (t) => {
   const config = (name: string, text: string, labels: Readonly<Record<string, string>> = own) => ({
     name,
     labels,

@@ -21,8 +21,8 @@ const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
 }
 
 for (const [name, encode] of Object.entries(encodings)) {
-  t.test(`${name}: any text comes back`, (t) => {
-    // A NUL in its first place would make of the mark of UTF-16 that of UTF-32.
+  t.test(`${name}: any text survives a round trip`, (t) => {
+    // A leading NUL would turn the UTF-16 byte-order mark into that of UTF-32.
     const text = fc.string({ unit: 'grapheme' }).map((each) => `A=${each}`)
     fc.assert(
       fc.property(text, (each) => {
@@ -41,7 +41,7 @@ t.test('UTF-16 without a mark is known by its zeros', (t) => {
   t.end()
 })
 
-t.test('lines with bytes that mean nothing are named', (t) => {
+t.test('lines with invalid bytes are reported', (t) => {
   const cases: readonly (readonly [name: string, bytes: Buffer, damaged: readonly number[]])[] = [
     ['Windows-1252', Buffer.from('a\ncaf\u00e9\nb\n\u00fc', 'latin1'), [2, 4]],
     ['a replacement character of its own', Buffer.from('a\n\uFFFD'), []],

@@ -48,7 +48,7 @@ t.test('a default written out is no change, and neither is the order of keys', (
   t.end()
 })
 
-t.test('a file that says nothing of replicas leaves their number, and an update keeps it', (t) => {
+t.test('a file that omits replicas keeps the current count, also in an update', (t) => {
   const scaled = [service(spec('shop_a', { mode: { replicas: 4 } }))]
   t.strictSame(names(deployPlan(scaled, { name: 'shop', services: [spec('shop_a')] })).unchanged, ['shop_a'])
   const changed = spec('shop_a', { task: { command: ['y'] } })
@@ -60,7 +60,7 @@ t.test('a file that says nothing of replicas leaves their number, and an update 
   t.end()
 })
 
-t.test('another order of lists that have none is no change, and an update keeps the order that is there', (t) => {
+t.test('reordering an unordered list is no change, and an update keeps the current order', (t) => {
   const inOrder = (networks: readonly string[], command = 'x'): ServiceSpec =>
     spec('shop_a', {
       task: {
@@ -93,7 +93,7 @@ t.test('a name held by a service outside the stack is taken, not updated', (t) =
   t.end()
 })
 
-t.test('a plan carried out plans nothing more', (t) => {
+t.test('planning again after a plan was applied finds nothing to do', (t) => {
   const after = [...wished.services.map(service)]
   t.match(names(deployPlan(after, wished, { prune: true })), { create: [], update: [], remove: [], taken: [] })
   t.end()

@@ -4,7 +4,7 @@ import t from 'tap'
 import { decodeText } from '../../lib/compose/decode-text.js'
 import { parseEnvFile, readEnvText } from '../../lib/compose/env-file.js'
 
-/** Of each file the value of V; `undefined` where V has none. The environment holds SHELL=s and BOTH=shell. */
+/** Each case has a file and the expected value of V. The environment holds SHELL=s and BOTH=shell. */
 const values: readonly (readonly [text: string, value: string | undefined])[] = [
   ['V=one two', 'one two'],
   ['V = spaced  ', 'spaced'],
@@ -110,7 +110,7 @@ t.test('a variable that nobody set is named with the value that uses it', (t) =>
   t.end()
 })
 
-t.test('bytes of an old code page spoil the value they stand in, and no other', (t) => {
+t.test('bytes from a legacy code page invalidate only the value that contains them', (t) => {
   const text = '# caf\u00e9\nA=caf\u00e9\nB=x # caf\u00e9\nC="x\ncaf\u00e9"\nD=\u00e9\nE=x'
   const { variables } = readEnvText(decodeText(Buffer.from(text, 'latin1')), {})
   t.match(Object.fromEntries(variables), {

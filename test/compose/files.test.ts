@@ -44,7 +44,7 @@ t.test('a problem of a later file is named with that file', async (t) => {
   await t.rejects(loadStack([], { stack: 's' }), { code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
-t.test('the values of .env are those of Compose, and the shell goes before them', async (t) => {
+t.test('.env is read as in Compose, and the shell takes precedence', async (t) => {
   const cases: readonly (readonly [dotEnv: string, value: string | RegExp, warnings: readonly RegExp[]])[] = [
     ['V=#ff0000', '#ff0000', []],
     ['SHELL=file\nV=app:${SHELL}', 'app:s', []],
@@ -74,7 +74,7 @@ t.test('the values of .env are those of Compose, and the shell goes before them'
   }
 })
 
-t.test('a .env that nobody needs is not read, whatever it is', async (t) => {
+t.test('.env is not read unless a variable needs it', async (t) => {
   const dir = t.testdir({ 'stack.yaml': stackOf('${V}'), '.env': { bin: {} } })
   const asked: string[] = []
   const read = async (file: string): Promise<Uint8Array> => {
@@ -199,7 +199,7 @@ t.test('an include that is wrong is named', async (t) => {
   }
 })
 
-t.test('standard input and other pipes are read, from the directory where one is', async (t) => {
+t.test('stdin and other pipes are read, with paths relative to the current directory', async (t) => {
   const read = async (file: string): Promise<Uint8Array> => {
     if (file === '-' || file.startsWith('/dev/')) return Buffer.from('services: {a: {command: x, working_dir: "$D"}}')
     if (file === join(process.cwd(), '.env')) return Buffer.from('D=here')

@@ -80,7 +80,7 @@ t.test('short, long and older forms of a key mean the same', (t) => {
   t.end()
 })
 
-t.test('a section with nothing after its key is none, and asks for nothing', (t) => {
+t.test('an empty section is treated as absent', (t) => {
   const { services, findings } = read('services: {a: {command: x, ports: }}\nnetworks:\nvolumes:\nsecrets:\nconfigs:')
   t.strictSame(findings, { problems: [], notHonoured: [], warnings: [] })
   t.equal(services.length, 1)

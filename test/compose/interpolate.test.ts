@@ -56,7 +56,7 @@ t.test('what is malformed or required and missing is refused with words that nam
   t.end()
 })
 
-t.test('only what was set is a variable, not what every object has', (t) => {
+t.test('inherited object properties are not variables', (t) => {
   t.strictSame(interpolate('${constructor}', {}), { ok: true, text: '', unset: ['constructor'] })
   t.end()
 })

@@ -77,7 +77,7 @@ t.test('a file without permission says so', { skip: process.getuid?.() === 0 && 
   await t.rejects(loadStack(file, { stack: 'shop' }), { code: 'ERR_SKEIN_INVALID_STACK', message: /permission denied/ })
 })
 
-t.test('a stack needs a name services can begin with', async (t) => {
+t.test('a stack name must be a valid prefix for service names', async (t) => {
   for (const stack of ['', '-a', 'a b', 'a.b', 'x'.repeat(64)]) {
     await t.rejects(
       loadStack('stack.yaml', { stack }),

@@ -11,7 +11,7 @@ function sourceOf(text: string): SourceMap {
   return source
 }
 
-/** Without lines, as plain values. */
+/** Converts a source to plain values without line numbers. */
 function plain(source: Source): unknown {
   if (source.kind === 'scalar') return source.value
   if (source.kind === 'list') return source.items.map(plain)
@@ -74,7 +74,7 @@ x-own: 1`)
   t.end()
 })
 
-t.test('three files give the same in whatever order they are put together', (t) => {
+t.test('merging three files is associative', (t) => {
   const word = fc.constantFrom('a', 'b', 'c')
   const tag = fc.constantFrom('', '', '', '!override ')
   const list = fc.tuple(tag, fc.uniqueArray(word)).map(([given, items]) => `${given}[${items.join(', ')}]`)

@@ -94,7 +94,7 @@ networks:
   t.same(findings.problems, [])
 })
 
-t.test('an empty list of networks is none; two names of the file may stand for one network, which is made once', async (t) => {
+t.test('an empty network list counts as absent, and a network with two names is created once', async (t) => {
   const { services, networks, findings } = read(`
 services:
   web: {command: x, networks: []}

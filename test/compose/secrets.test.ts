@@ -3,7 +3,7 @@ import { parseStack } from '../../lib/compose/index.js'
 
 const read = (text: string) => parseStack(text, { stack: 'shop', dir: '/srv/shop', env: {} })
 
-t.test('a service’s secrets are those of the top level, wherever that stands, by their names in the cluster', async (t) => {
+t.test('the secrets of a service resolve to their cluster names, wherever they are defined in the file', async (t) => {
   const { services, findings } = read(`
 services:
   web:
@@ -25,7 +25,7 @@ secrets:
   ])
 })
 
-t.test('a file whose secrets would come from the file, or from nowhere, is refused with the remedy', async (t) => {
+t.test('a secret that is undefined or not external is refused with the remedy', async (t) => {
   const { findings } = read(`
 secrets:
   a: {file: ./a.txt}

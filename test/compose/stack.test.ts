@@ -372,7 +372,7 @@ colour: red
   t.end()
 })
 
-t.test('a time after which a task stops itself has a unit, and is one that the model takes', (t) => {
+t.test('the self-fencing time needs a unit and must be valid for the model', (t) => {
   t.match(problemsOf('services: {a: {command: x, x-skein-self-fence-after: 20}}'), [
     { path: 'services.a.x-skein-self-fence-after', why: /a duration with a unit/ },
   ])
@@ -382,7 +382,7 @@ t.test('a time after which a task stops itself has a unit, and is one that the m
   t.end()
 })
 
-t.test('another driver than ours may do without a command', (t) => {
+t.test('a third-party driver needs no command', (t) => {
   t.strictSame(problemsOf('services: {a: {x-skein-driver: mine}}'), [])
   t.match(problemsOf('services: {a: {x-skein-driver: inline}}'), [{ path: 'services.a.command', why: /NAME-OF-THE-FUNCTION/ }])
   t.end()
@@ -396,7 +396,7 @@ t.test('an image with the process driver runs its command, and says so', (t) => 
   t.end()
 })
 
-t.test('an empty deploy is none', (t) => {
+t.test('an empty deploy section counts as absent', (t) => {
   t.strictSame(problemsOf(service('deploy:')), [])
   t.end()
 })

@@ -21,7 +21,7 @@ t.test('quotes and backslashes bind as in a shell, and nothing else does', (t) =
   t.end()
 })
 
-t.test('what is left open is refused', (t) => {
+t.test('an unclosed quote or escape is refused', (t) => {
   t.match(splitWords("a 'b"), { ok: false, why: /single quote/ })
   t.match(splitWords('a "b'), { ok: false, why: /double quote/ })
   t.match(splitWords('a \\'), { ok: false, why: /backslash/ })

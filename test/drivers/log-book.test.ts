@@ -7,7 +7,7 @@ import { LineSplitter, lineBytesMax } from '../../lib/drivers/line-splitter.js'
 import { LogBook } from '../../lib/drivers/log-book.js'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
-/** As `LineSplitter` hands on a whole line. */
+/** A whole line as `LineSplitter` returns it. */
 const lineOf = (text: string): Uint8Array => bytes(`${text}\n`)
 const bytesMax = 2 * lineBytesMax
 
@@ -46,7 +46,7 @@ t.test('a long line is cut, without cutting a character, and without losing a by
   }
 })
 
-t.test('a long line is not held: only its unfinished end is', async (t) => {
+t.test('only the unfinished end of a long line is buffered', async (t) => {
   const splitter = new LineSplitter()
   for (let i = 0; i < 100; i++) t.ok(splitter.push(new Uint8Array(64 * 1024).fill(0x61)).length >= 3)
   t.ok((splitter.end()[0]?.length ?? 0) <= lineBytesMax + 1)
@@ -130,7 +130,7 @@ for (const body of ['memory', 'files'] as const) {
     t.equal((await lines.next()).done, true)
   })
 
-  t.test(`${body}: a follower that was overtaken is told that lines are missing`, async (t) => {
+  t.test(`${body}: a follower overtaken by rotation gets a notice of missing lines`, async (t) => {
     const book = make(t)
     const lines = book.read({ follow: true })
     await book.append('stdout', [lineOf('first')])
@@ -206,7 +206,7 @@ async function texts(book: LogBook, options: LogOptions = {}): Promise<string[]>
   return found.map(({ text }) => text)
 }
 
-t.test('who does not follow reads to where the log ended then, however fast it grows', async (t) => {
+t.test('a reader without follow stops at the initial end of the log, however fast it grows', async (t) => {
   for (const tail of [undefined, 5]) {
     const log = new LogBook({ bytesMax, filesMax: 2 })
     const write = async (): Promise<void> =>

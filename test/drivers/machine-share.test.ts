@@ -88,7 +88,7 @@ for (const { name, files, share } of cases) {
   })
 }
 
-t.test('this process may use something', async (t) => {
+t.test('this process has a non-zero share of the machine', async (t) => {
   const { cpus, memoryBytes, memoryFreeBytes } = machineShare()
   t.ok(cpus > 0 && memoryBytes > 0 && memoryFreeBytes >= 0 && memoryFreeBytes <= memoryBytes)
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { DriverRegistry, inlineDriver, processDriver } from '../../lib/drivers/index.js'
 
-t.test('a driver that is not there is refused, naming those that are', async (t) => {
+t.test('a missing driver is refused with the list of available drivers', async (t) => {
   const registry = new DriverRegistry([processDriver(), inlineDriver({ functions: {} })])
   t.equal(registry.get('process').name, 'process')
   t.same(registry.names(), ['inline', 'process'])

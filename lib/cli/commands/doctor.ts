@@ -13,14 +13,15 @@ export function addDoctorCommand(program: Command, act: Act): void {
 async function examine(session: Session, ref: string | undefined): Promise<ExitCode> {
   const { call, output, world } = session
   const cluster = await session.cluster()
-  // Together: without a leader each of them waits for one.
+  // Run the calls concurrently: without a leader, each of them waits for an election.
   const [next, { items, stale }, authority] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
   ])
-  const status = await cluster.clusterStatus(call) // last: it waits for nobody, and counts who answers by now
-  const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list says less of each
+  // Ask for the status last. It never waits, and counts the managers that are reachable by now.
+  const status = await cluster.clusterStatus(call)
+  const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
   const nowMs = world.clock.wallMs()
   const findings = findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs })
   const safe = findings.every(({ state }) => state !== 'stop')

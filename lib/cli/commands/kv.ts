@@ -26,10 +26,10 @@ interface Entry {
   readonly version: number
 }
 
-/** By this many bytes a value is taken for text or not. */
+/** The number of leading bytes that decide whether a value is text. */
 const probeBytes = 4 * 1024
 
-/** @param width Columns of the terminal: no more of a value is read than may be shown. */
+/** @param width Terminal width. Only the part of a value that could be shown is decoded. */
 function columnsFor(width: number | undefined): readonly Column<Entry>[] {
   const bytesMax = width === undefined ? undefined : Math.max(probeBytes, 16 * width)
   return [
@@ -46,7 +46,7 @@ function valueText(value: Uint8Array, bytesMax: number | undefined): string {
   return `${new TextDecoder().decode(value.subarray(0, bytesMax), { stream: true })}…`
 }
 
-/** A character that the end cuts through is no fault; a zero byte is in no text. */
+/** Whether the bytes are UTF-8 without a zero byte. A character cut off at the end is allowed. */
 function isText(beginning: Uint8Array): boolean {
   if (beginning.includes(0)) return false
   try {
@@ -101,7 +101,7 @@ async function list(session: Session, prefix = ''): Promise<ExitCode> {
 async function remove(session: Session, keys: readonly string[]): Promise<ExitCode> {
   const { kv } = await session.cluster()
   return removeEach(session, keys, async (key) => {
-    // Deleting what is not there succeeds; a person who mistyped a key wants to know.
+    // The API accepts deleting a missing key, but a user who mistyped the key needs an error.
     if ((await kv.get(key, session.call)) === undefined) throw noSuchKey(key)
     await kv.delete(key, session.call)
   })

@@ -31,7 +31,7 @@ function obstacleText({ name, why, version }: LevelObstacle): string {
   return why === 'older' ? `○ ${name} runs ${version}: upgrade it` : `○ ${name} has not said what it runs yet`
 }
 
-/** On every manager: the level stays held when one of them is removed. */
+/** Labels every manager, so that the hold survives the removal of any one of them. */
 async function hold(session: Session): Promise<ExitCode> {
   const { level = 1 } = await (await session.cluster()).clusterStatus(session.call)
   await labelManagers(session, String(level))

@@ -30,8 +30,8 @@ export function logOptions(session: Session, flags: LogFlags): LogOptions {
 }
 
 /**
- * Prints lines as they come: on the stream they were written to, or as JSON lines on stdout. Ctrl-C is how following ends.
- * @param nameOf What people call the task of an id.
+ * Prints log lines as they arrive, to their original stream or as JSON on stdout. Ctrl-C ends `--follow`.
+ * @param nameOf Returns the display name for a task id.
  */
 export async function printLogs(
   session: Session,
@@ -42,7 +42,7 @@ export async function printLogs(
   const { output, signal, world } = session
   const isForPeople = output.options.format === 'table'
   const printer = new LogPrinter(world)
-  // Of what has an end one value is made, as of everything else.
+  // Without `--follow`, `--format json` prints a single value, as in all other commands.
   const whole: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
   try {
     for await (const line of lines) {
@@ -53,10 +53,10 @@ export async function printLogs(
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
       if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, line)
       else output.line(line, '')
-      // No faster than they are read: `less` stands still for as long as somebody looks.
+      // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')
     }
-    signal.throwIfAborted() // a stream may end instead of failing when it is told to stop
+    signal.throwIfAborted() // an aborted stream may end without an error
     if (whole !== undefined) output.value({ items: whole }, '', '')
   } catch (error) {
     const interrupted = isSkeinError(signal.reason, 'ERR_SKEIN_ABORTED')

@@ -106,7 +106,7 @@ async function label(
   pairs: readonly string[],
   options: { readonly remove?: readonly string[] },
 ): Promise<ExitCode> {
-  // Whatever the keys are called, they are its own.
+  // No prototype, so that any key becomes an own property.
   const labels = Object.create(null) as Record<string, string | null>
   for (const key of options.remove ?? []) labels[key] = null
   for (const pair of pairs) {

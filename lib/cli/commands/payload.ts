@@ -1,4 +1,4 @@
-/** `skein secret` and `skein config`: the same commands, but that a config's data are shown. */
+/** `skein secret` and `skein config`. The commands are the same, except that a config's data is shown. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Call, Cluster, Config, Filter, List, PayloadSpec, Secret } from '../../api/types.js'
@@ -12,7 +12,7 @@ import { fileReader } from '../read-file.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 
-/** What the commands of a noun work on. */
+/** The part of the API that secrets and configs share. */
 interface Payloads<Shown> {
   create(spec: PayloadSpec, o?: Call): Promise<Shown>
   get(ref: string, o?: Call): Promise<object>
@@ -26,7 +26,7 @@ interface Noun<Shown> {
   readonly listWords: string
   readonly inspectWords: string
   readonly of: (cluster: Cluster) => Payloads<Shown>
-  /** Columns that the other noun has not. */
+  /** Extra columns for this kind of payload. */
   readonly columns: readonly Column<Shown>[]
 }
 
@@ -56,7 +56,7 @@ export function addPayloadCommands(program: Command, act: Act): void {
 function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun: Noun<Shown>): void {
   const command = program.command(noun.noun).description(noun.words)
   const add = (usage: string, words: string): Command => addSharedOptions(command.command(usage).description(words))
-  // A value on the command line would stand in the shell's history and in the list of processes.
+  // The value is never an argument, because it would appear in the shell history and the process list.
   add('create <name> [file]', `keep what is in the file as a ${noun.noun}; no file, or -, reads stdin`)
     .option('--label <key=value>', `label of the ${noun.noun}; may be repeated`, pair)
     .action(
@@ -87,7 +87,7 @@ async function create<Shown extends Secret | Config>(
   return exitCodes.done
 }
 
-/** More than any payload may have: a device without an end is not read for ever, and of most files the refusal knows the size. */
+/** Bounds the read of an endless device. The limit is well above any payload's, so most size errors give the true size. */
 const readMaxBytes = 16 * 1024 * 1024
 
 async function contentOf(session: Session, file: string): Promise<Uint8Array> {

@@ -87,7 +87,7 @@ async function recover(session: Session, dir: string, { yes = false }: RecoverFl
   return exitCodes.done
 }
 
-/** Entries told one by one; of more only the number. */
+/** At most this many entries are listed. The rest are only counted. */
 const tailLinesMax = 20
 
 function recoverText({ dir, id, clusterId, members, removed, managers, ...log }: RaftDirRecovery): string {

@@ -3,8 +3,8 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 
 /**
- * Removes each in turn; what fails does not keep the others, and the first failure is the command's.
- * @param settle waits until what was removed is gone
+ * Removes each item in turn. Continues after a failure, and throws the first failure at the end.
+ * @param settle Waits until the removed items are gone.
  */
 export async function removeEach(
   session: Session,

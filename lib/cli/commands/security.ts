@@ -55,7 +55,7 @@ async function showRoots(session: Session): Promise<ExitCode> {
 
 async function rotateRoot(session: Session): Promise<ExitCode> {
   const cluster = await session.cluster()
-  // Before: who operates by the old root is answered no more.
+  // List the nodes first: after the rotation, a client certified by the old root is refused.
   const { items } = await cluster.nodes.list(session.call)
   return say(session, await cluster.ca.rotate(session.call), items, [
     "the manager's join string has ended, with whatever operates by it; on a manager's machine take the next one: skein invite manager",

@@ -24,7 +24,7 @@ export async function createService(session: Session, command: readonly string[]
 }
 
 /**
- * The spec that the command and the flags describe; without `--name` the command and a random ending name it.
+ * Builds a spec from the command and the flags. The default name is the command plus a random suffix.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_SPEC
  */
 export async function specFrom(session: Session, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
@@ -34,9 +34,9 @@ export async function specFrom(session: Session, command: readonly string[], opt
   return await checked(changeSpec({ name, task: { command } }, changesFrom('create', options, { ...world, fileEnv })))
 }
 
-/** Checked here as well as by the cluster, so that a mistake is named without one. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+/** Validates locally, so that mistakes are reported even without a cluster. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 async function checked(spec: ServiceSpec): Promise<ServiceSpec> {
-  // Imported late: it brings the validation library.
+  // Imported lazily because it loads the validation library.
   const { resolveServiceSpec } = await import('../../model/resolve-service.js')
   resolveServiceSpec(spec)
   return spec

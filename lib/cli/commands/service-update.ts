@@ -73,7 +73,7 @@ async function changeSettings(
   })
 }
 
-/** The spec that `create` would make of the same flags. Replicas and labels stay: `scale` and stacks set them apart from the spec. */
+/** Replaces the spec with what `create` would build. Replicas and labels stay, because `scale` and stacks manage them. */
 async function replaceSpec(
   session: Session,
   command: readonly string[],
@@ -88,7 +88,7 @@ async function replaceSpec(
     change: ({ name, labels, mode }) => ({
       ...(mode !== undefined && { mode }),
       ...given,
-      name, // it may have been named by its id
+      name, // `--name` may have been an id
       labels: { ...labels, ...given.labels },
     }),
     remarks: ({ name }, found) =>
@@ -100,7 +100,10 @@ async function replaceSpec(
   })
 }
 
-/** Something may have been forgotten: it is gone, and nothing of its kind has come in its place. One variable does not replace another. */
+/**
+ * Whether the user may have forgotten a flag: a setting was removed and none of its kind was added. A removed variable always
+ * counts.
+ */
 function hasDropped(found: readonly Difference[]): boolean {
   const replaced = new Set(found.filter(({ type }) => type === 'added').map(({ flag }) => flag))
   return found.some(({ type, flag }) => type === 'removed' && (flag === 'env' || !replaced.has(flag)))
@@ -108,16 +111,16 @@ function hasDropped(found: readonly Difference[]): boolean {
 
 interface Edit {
   readonly change: (spec: ServiceSpec) => ServiceSpec
-  /** Words for people on what the change has done, besides the differences themselves. */
+  /** Notes for the user, printed after the differences. */
   readonly remarks: (before: ServiceSpec, found: readonly Difference[]) => readonly string[]
 }
 
-/** Writes the spec that `change` makes, says what differs, and waits. */
+/** Writes the spec that `change` returns, prints the differences and waits. */
 async function write(session: Session, ref: string, options: UpdateFlags, { change, remarks }: Edit): Promise<ExitCode> {
   const { output } = session
   const { services } = await session.cluster()
   let before: ServiceSpec | undefined
-  // Called again when somebody else wrote meanwhile: the last call is the one that was written.
+  // A write conflict calls this function again. The result of the last call is stored.
   const remember = (spec: ServiceSpec): ServiceSpec => {
     before = spec
     return change(spec)
@@ -128,7 +131,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
     const texts = found.length === 0 ? [`${service.name}: no setting changes`] : found.map(({ text }) => text)
     for (const text of [...texts, ...remarks(before, found)]) output.say(text)
   }
-  // Another task template replaces all tasks by itself.
+  // A changed task template already replaces all tasks.
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))
     service = await services.restart(service.id, session.call)
   return waitFor(session, [service], options)

@@ -1,4 +1,4 @@
-/** Waiting for services after they were changed, and what is printed of it. */
+/** Waits for changed services and prints the result. */
 import type { Service } from '../../api/types.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { awaitedService, convergedText, followAll, throwFirstFailure } from '../progress.js'
@@ -8,7 +8,7 @@ export interface WaitOptions {
   readonly detach?: boolean
 }
 
-/** Follows all services together unless told not to, then prints them: one as an object, several as a list. */
+/** Waits for all services unless `detach` is set. Prints one service as an object, several as a list. */
 export async function waitFor(
   session: Session,
   services: readonly Service[],

@@ -139,7 +139,7 @@ async function changeEach(
   options: WaitOptions,
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
-  // All of several are looked up before the first is changed: a typing error changes nothing.
+  // Look up all services before changing any, so that a typo changes nothing.
   if (changes.length > 1) for (const { ref } of changes) await services.get(ref, session.call)
   const changed: Service[] = []
   for (const { change } of changes) changed.push(await change(services))
@@ -150,7 +150,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
   const { services } = await session.cluster()
   const removed: Awaited[] = []
   const removal = async (ref: string): Promise<void> => {
-    // Only by its id its tasks are known once another service has its name.
+    // Follow the service by id, because a new service may take over its name.
     const { id, name } = await services.get(ref, session.call)
     await services.remove(id, session.call)
     removed.push({ name, goal: { type: 'removed', service: id } })

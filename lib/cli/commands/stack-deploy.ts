@@ -66,7 +66,7 @@ function filesIn(flag: string, cwd: string): readonly string[] {
   return !flag.includes(',') || existsSync(resolve(cwd, flag)) ? [flag] : flag.split(',')
 }
 
-/** Those configs of the cluster that have the names of the stack's own. */
+/** The cluster's configs that have the same names as the stack's configs. */
 async function presentConfigs({ call }: Session, cluster: Cluster, { configs }: Stack): Promise<readonly ConfigWithData[]> {
   if (configs.length === 0) return []
   const wished = new Set(configs.map(({ name }) => name))
@@ -87,7 +87,7 @@ function refuseStandingInTheWay({ taken, differing }: ConfigPlan<ConfigWithData>
   }
 }
 
-/** Looked for before anything is written, so that a secret or config that was forgotten does not stop the deploy half way. */
+/** Checks for missing secrets and configs before any write, so that the deploy does not stop halfway. */
 async function refuseUnknown(
   { call }: Session,
   cluster: Cluster,
@@ -109,7 +109,7 @@ async function refuseUnknown(
   }
 }
 
-/** Those the stack brings and the cluster lacks; the others are looked for before anything is written. */
+/** Returns the stack's networks that must be created. Throws if an external network is missing. */
 async function networksToMake(
   { call }: Session,
   cluster: Cluster,
@@ -156,7 +156,7 @@ async function carryOut(session: Session, cluster: Cluster, plan: Plan, done: Do
       changed.push(await cluster.services.replace(current.id, spec, current.version, session.call))
       done.updated.push(spec.name)
     }
-    // A deploy is a new try for what gave up, also where nothing changed: the leader starts it when it is given its spec again.
+    // A deploy also retries unchanged services that ran out of restart attempts. Writing the same spec again triggers that.
     for (const service of plan.unchanged) {
       if (service.running < service.desired)
         await cluster.services.replace(service.id, service.spec, service.version, session.call)
@@ -189,7 +189,7 @@ function doneLines({ networksCreated, configsCreated, configsUpdated, created, u
   ]
 }
 
-/** By file, and in each by line. */
+/** Prints the notes, sorted by file and line. */
 function sayNotes({ output, world }: Session, { file: first, notHonoured, warnings }: Stack): void {
   const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
   const files = [first, ...new Set(notes.map(({ file }) => file))]

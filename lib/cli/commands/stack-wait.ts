@@ -1,4 +1,4 @@
-/** Waits for all services of a stack together, so that a failure of one hides no other. */
+/** Waits for all services of a stack at once, so that one failure does not hide another. */
 import type { Service } from '../../api/types.js'
 import { awaitedService, convergedText, followAll, type Outcome, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
@@ -6,9 +6,9 @@ import type { Session } from '../session.js'
 type Named = Pick<Service, 'id' | 'name'>
 
 export interface Goals {
-  /** Are to run. */
+  /** Services that must converge. */
   readonly services: readonly Named[]
-  /** Were removed; their processes are to end. */
+  /** Removed services whose processes must end. */
   readonly removed: readonly Named[]
 }
 

@@ -73,7 +73,7 @@ async function ps(session: Session, stack: string): Promise<ExitCode> {
   let { version, stale } = found
   for (const { id } of found.items) {
     const tasks = await cluster.tasks.list({ service: id }, session.call)
-    for (const task of tasks.items) items.push(task) // there may be more than a call takes arguments
+    for (const task of tasks.items) items.push(task) // a spread could exceed the argument limit
     version = Math.max(version, tasks.version)
     stale ||= tasks.stale
   }
@@ -88,14 +88,14 @@ async function remove(
 ): Promise<ExitCode> {
   const stacks = [...new Set(named)]
   const cluster = await session.cluster()
-  // All are looked up before the first is removed: a typing error removes nothing.
+  // Look up all stacks before removing any, so that a typo removes nothing.
   const found = await Promise.all(stacks.map((stack) => partsOf(session, cluster, stack)))
   const services = found.flatMap((parts) => parts.services).map(({ id, name }) => ({ kind: 'services' as const, id, name }))
   const configs = found.flatMap((parts) => parts.configs).map(({ id, name }) => ({ kind: 'configs' as const, id, name }))
   const networksRemoved: string[] = []
   const removed: { readonly services: string[]; readonly configs: string[] } = { services: [], configs: [] }
   const names = (): string[] => [...removed.services, ...removed.configs, ...networksRemoved]
-  // Services first: a config that one uses stays.
+  // Remove services first, because a config in use cannot be removed.
   for (const { kind, id, name } of [...services, ...configs]) {
     await cluster[kind].remove(id, session.call).catch((error: unknown) => {
       session.output.say(`removed so far: ${names().join(', ') || 'nothing'}; ${name} failed: ${messageOf(error)}`)
@@ -103,21 +103,21 @@ async function remove(
     })
     removed[kind].push(name)
   }
-  // What the stack brought along and nobody else has come to use goes with it.
+  // The stack's networks are removed too, unless other services use them.
   for (const stack of stacks) networksRemoved.push(...(await removeNetworks(session, cluster, stack)))
   const lines = [
     ...removed.services.map((name) => `- ${name} removed`),
     ...removed.configs.map((name) => `- config ${name} removed`),
     ...networksRemoved.map((name) => `- network ${name} removed`),
   ]
-  // Their records are gone; what they ran may still write its last data.
+  // The service records are gone, but their processes may still be writing data.
   if (!detach) lines.push(...(await waitForAll(session, { services: [], removed: services })))
   const value = { removed: removed.services, configsRemoved: removed.configs, networksRemoved }
   session.output.value(value, lines.join('\n'), names().join('\n'))
   return exitCodes.done
 }
 
-/** What a deploy of the stack has made; of one that stopped half way configs or networks alone are left. */
+/** The stack's services and configs. An interrupted deploy may have left only configs or networks. */
 async function partsOf(
   { call }: Session,
   cluster: Cluster,
@@ -131,7 +131,7 @@ async function partsOf(
   return { services: sorted, configs: [...configs.items].sort((a, b) => compare(a.name, b.name)) }
 }
 
-/** Their names; one that a service of another stack uses stays. */
+/** Returns the names of the removed networks. A network that another stack's service uses stays. */
 async function removeNetworks({ output, call }: Session, cluster: Cluster, stack: string): Promise<readonly string[]> {
   const removed: string[] = []
   const { items } = await cluster.networks.list({ labels: { [stackLabel]: stack } }, call)

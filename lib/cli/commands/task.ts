@@ -44,7 +44,7 @@ export function inSlotOrder(tasks: readonly Task[]): readonly Task[] {
   return [...tasks].sort((a, b) => compare(a.serviceName, b.serviceName) || a.slot - b.slot || b.generation - a.generation)
 }
 
-/** By code units: the same order on every machine. */
+/** Compares by code units, so that the order is the same on every machine. */
 export function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
@@ -55,7 +55,7 @@ function signOf(task: Task): string {
   return signs[toneOf(task)]
 }
 
-/** Of a task whose node is down the state is what was last heard. */
+/** When a task's node is down, the observed state is only the last one reported. */
 function toneOf({ observed, away }: Task): keyof typeof signs {
   if (failed.has(observed)) return 'bad'
   return observed === 'complete' || (observed === 'running' && !away) ? 'good' : 'waiting'
@@ -81,7 +81,7 @@ async function why(session: Session, ref: string): Promise<ExitCode> {
 
 function whyText({ task, text, placement, history }: Why, nowMs: number): string {
   const reasons = placement?.reasons.map(({ reason }) => reason) ?? []
-  // The manager's one line has them too; here each has its own.
+  // Strip the reasons from the manager's summary, because they are printed on separate lines below.
   const summary = `: ${reasons.join('; ')}`
   const head = reasons.length > 0 && text.endsWith(summary) ? text.slice(0, -summary.length) : text
   const exit = task.exitCode === undefined ? '' : `, exit code ${task.exitCode}`

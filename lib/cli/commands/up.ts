@@ -56,14 +56,14 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
 }
 
 async function up(world: CliWorld, options: UpOptions): Promise<number> {
-  // Everybody on this machine may list processes, with the token among their arguments, for as long as the peer runs.
+  // Hide the join token from the process list, which every user of this machine can read.
   if (options.join !== undefined) world.setTitle('skein up')
   const format = options.format === 'json' || options.format === 'jsonl' ? 'json' : 'text'
   const told = deferred<CliSignal>()
   const starting = new AbortController()
   const ended = new AbortController()
   const forget = world.onSignal((signal) => {
-    if (signal === 'unwritable') return // its first line is lost; its tasks go on
+    if (signal === 'unwritable') return // output is lost, but the tasks keep running
     told.resolve(signal)
     starting.abort()
   })
@@ -77,13 +77,13 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       if (first.error !== undefined) return failed(world, first.error, format)
     } else {
       world.stderr.write(`${first}: stopping; once more to stop at once\n`)
-      ended.abort() // its own end is no news of the cluster
+      ended.abort() // keep this peer's own shutdown out of the journal
       await peer.stop()
     }
     if (format === 'json') world.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
     return exitCodes.done
   } catch (error) {
-    if (starting.signal.aborted) return exitCodes.interrupted // it was stopped before it had begun
+    if (starting.signal.aborted) return exitCodes.interrupted // interrupted during startup
     return failed(world, error, format)
   } finally {
     ended.abort()
@@ -91,7 +91,10 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
   }
 }
 
-/** Elections, nodes that come and go, and tasks that fail, each with its time. Workers are too many to be told of all this. Never rejects. */
+/**
+ * Logs elections, node changes and task failures with timestamps. Never rejects. Only managers do this: sending every event to
+ * every worker would cost too much.
+ */
 async function keepJournal(world: CliWorld, peer: PeerHandle, signal: AbortSignal): Promise<void> {
   const say = (line: string | undefined): void => {
     if (line !== undefined && !signal.aborted) world.stderr.write(`${new Date(world.clock.wallMs()).toISOString()} ${line}\n`)
@@ -108,7 +111,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
   const { SKEIN_JOIN } = world.env
   const passphrase = passphraseIn(world)
   const join = options.join ?? SKEIN_JOIN
-  // Most likely a variable that was not set where this one is made from it: each such peer would found a cluster of its own.
+  // An empty value usually comes from an unset shell variable. Ignoring it would make each peer found its own cluster.
   if (options.join === undefined && SKEIN_JOIN === '')
     throw new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
@@ -135,7 +138,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
   }
 }
 
-/** Warnings are for whoever looks on: a peer that waits says for what. */
+/** Also prints warnings to stderr, so that the operator sees what a peer is waiting for. */
 function warningsTo(world: CliWorld): Logger {
   const debug = debugLogger()
   const warn: Logger['warn'] = (o, msg) => {
@@ -146,8 +149,8 @@ function warningsTo(world: CliWorld): Logger {
 }
 
 /**
- * The first line: what others need to reach this peer. A manager adds the strings to join by, but not unasked where a journal may keep them:
- * whoever took that disk would join as a manager, and be given the key to all that a passphrase seals there.
+ * Prints how to reach this peer. A manager adds the join strings only on a terminal or with `--invite`. Otherwise they could end
+ * up in a log file, and a thief of the disk could join as a manager and get the key that the passphrase protects.
  */
 async function sayReady(
   world: CliWorld,
@@ -198,13 +201,13 @@ async function joinStrings(
   try {
     return { manager: await peer.invite('manager'), worker: await peer.invite('worker') }
   } catch (error) {
-    // Back from its directory before the others are: it runs, and can be asked for the strings later.
+    // This manager restarted before the others. It keeps running, and the join strings can be requested later.
     world.stderr.write(`no join strings yet: ${messageOf(error)}; later: ${later}\n`)
     return undefined
   }
 }
 
-/** Wrong flags exit 2 and what no restart mends 78, so that a supervisor can stop; every other failure of a peer exits 1. */
+/** Exit code 2 means wrong flags and 78 a permanent failure, so a supervisor can stop retrying. Other failures exit 1. */
 function failed(world: CliWorld, error: unknown, format: 'text' | 'json'): number {
   sayFailure(world, error, format)
   if (exitCodeOf(error) === exitCodes.usage) return exitCodes.usage

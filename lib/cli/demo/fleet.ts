@@ -9,7 +9,7 @@ import { messageOf } from '../../base/errors.js'
 import type { LinkOrder } from './peer-process.js'
 import { descendantsOf, isRunning, type ProcessId } from './processes.js'
 
-/** What `skein up --invite --format json` says once it is usable. */
+/** The line that `skein up --invite --format json` prints when the peer is ready. */
 export interface Ready {
   readonly id: string
   readonly name: string
@@ -31,19 +31,19 @@ export interface Machine {
 
 const peerFile = fileURLToPath(new URL('./peer-process.js', import.meta.url))
 const janitorFile = fileURLToPath(new URL('./janitor.js', import.meta.url))
-/** A peer that is not usable by then never will be. */
+/** A peer that is not ready within this time counts as failed. */
 const readyTimeoutMs = 30_000
 
 /**
- * Real peers as processes on loopback, in one temporary directory. A janitor process holds a pipe from this one: when this one is
- * gone, however it went, the janitor kills the peers (whose own guardians kill their tasks) and removes the directory.
+ * Real peers as processes on loopback, in one temporary directory. A janitor process holds a pipe from this process. When the
+ * pipe closes for any reason, the janitor kills the peers and removes the directory. Each peer's guardian kills its tasks.
  */
 export class Fleet implements AsyncDisposable {
   readonly dir: string
   readonly machines: Machine[] = []
   readonly #janitor: ChildProcess
   readonly #keep: boolean
-  /** Every process that ever was under this fleet, as last seen; for the check that none is left. */
+  /** Every process ever seen in this fleet, for the final check that none is left. */
   readonly #seen = new Map<string, ProcessId>()
 
   private constructor(dir: string, janitor: ChildProcess, keep: 'keep' | 'remove') {
@@ -55,7 +55,7 @@ export class Fleet implements AsyncDisposable {
   static async open(keep: 'keep' | 'remove'): Promise<Fleet> {
     const dir = await mkdtemp(join(tmpdir(), 'skein-demo-'))
     const janitor = spawn(process.execPath, [janitorFile, dir, keep], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
-    janitor.stdin?.on('error', () => undefined) // it is gone already: then there is nothing left to tell it
+    janitor.stdin?.on('error', () => undefined) // the janitor has already exited
     janitor.unref()
     return new Fleet(dir, janitor, keep)
   }
@@ -72,7 +72,7 @@ export class Fleet implements AsyncDisposable {
     return machine
   }
 
-  /** Starts the machine's process and waits until its peer is usable; without `joinString` it comes back from its directory or founds. */
+  /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
   async start(machine: Machine, joinString?: string): Promise<Ready> {
     const args = [peerFile, 'up', '--dir', machine.dir, '--name', machine.name, '--invite', '--format', 'json']
     if (joinString !== undefined) args.push('--join', joinString)
@@ -101,17 +101,17 @@ export class Fleet implements AsyncDisposable {
     machine.process = undefined
   }
 
-  /** From now on nothing passes between the machine and anybody, as behind a dead switch; its process and its tasks run on. */
+  /** Cuts the machine off from the network, like a dead switch. Its process and its tasks keep running. */
   async silence(machine: Machine): Promise<void> {
     await this.#order(machine, 'silent')
   }
 
-  /** Ends a silence; what was said meanwhile arrives. */
+  /** Reconnects the machine. Messages that were held back are delivered. */
   async heal(machine: Machine): Promise<void> {
     await this.#order(machine, 'healed')
   }
 
-  /** Both ends are told: to each of the others the machine is silent, to the machine everybody is. */
+  /** Applies the order at both ends of each of the machine's links. */
   async #order(machine: Machine, links: LinkOrder['links']): Promise<void> {
     const names = machine.ready === undefined ? [] : [machine.ready.id, machine.ready.address]
     const live = this.machines.filter((each) => this.alive(each))
@@ -123,7 +123,7 @@ export class Fleet implements AsyncDisposable {
     return child !== undefined && child.exitCode === null && child.signalCode === null
   }
 
-  /** Remembers every process under the peers that live now. */
+  /** Records every descendant process of the running peers. */
   noteProcesses(): void {
     for (const machine of this.machines) {
       const pid = machine.process?.pid
@@ -162,7 +162,7 @@ export class Fleet implements AsyncDisposable {
   }
 }
 
-/** Resolves when it is so. */
+/** Sends the order and waits until the peer confirms it or exits. */
 async function tell({ name, process: child }: Machine, order: LinkOrder): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
   const done = Promise.race([once(child, 'message'), once(child, 'exit')])

@@ -9,7 +9,7 @@ import { isRunning, type ProcessId, readProcess } from './processes.js'
 const [dir, keep] = process.argv.slice(2)
 const peers: ProcessId[] = []
 
-// Only the end of its input ends it.
+// Ignore signals. The janitor exits only when its input ends.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => undefined)
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -102,7 +102,7 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
     await fleet.kill(machine)
     say(`you killed ${machine.name} (SIGKILL ${pid})`)
   }
-  // One after another: each begins from what the one before has made.
+  // Scale requests run in sequence, because each builds on the previous replica count.
   let scaling: Promise<void> = Promise.resolve()
   const scaleBy = (cluster: DemoCluster, step: number): Promise<void> => {
     scaling = scaling.then(async () => {
@@ -113,7 +113,7 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
       say(`scaled web to ${replicas}`)
     })
     const scaled = scaling
-    scaling = scaling.catch(() => undefined) // told to whom it concerns; the next one is not to blame
+    scaling = scaling.catch(() => undefined) // the caller gets the error, and the next request still runs
     return scaled
   }
   const acts: Record<string, (cluster: DemoCluster) => Promise<void>> = {
@@ -158,7 +158,7 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, say, ending: { sig
   while (!signal.aborted) {
     try {
       const call = { signal, deadlineMs: askMs }
-      // First, and shown whatever becomes of the rest: it is the one answer that does not wait for a leader.
+      // Fetch and show the status first. It is the only call that does not wait for a leader.
       const status = await cluster.clusterStatus(call)
       scene.status = status
       const { leaderName = leader, term } = status

@@ -1,4 +1,4 @@
-/** What the demo sees of its cluster, as a client of it sees it. */
+/** Observes the demo's cluster through the client API. */
 import { get } from 'node:http'
 import type { Cluster, Node, Task } from '../../api/types.js'
 import { messageOf } from '../../base/errors.js'
@@ -8,7 +8,7 @@ import type { Fleet, Machine } from './fleet.js'
 const pollMs = 25
 const waitMs = 30_000
 
-/** All managers but one in one URL, so that the client outlives any of them. */
+/** A URL that lists all managers except `without`, so that the client survives the loss of any manager. */
 export function clientUrl(fleet: Fleet, without?: Machine): string {
   const managers = fleet.machines.filter(({ role, ready }) => role === 'manager' && ready !== undefined)
   const token = /^skein:\/\/([^@]+)@/.exec(managers[0]?.ready?.invite?.manager ?? '')?.[1]
@@ -31,7 +31,7 @@ export async function leaderOf(cluster: Cluster, fleet: Fleet): Promise<Machine>
   return fleet.machine(leader?.name ?? '')
 }
 
-/** Waits until exactly `count` tasks are wished and running, all on machines whose process lives, and no other still runs there. */
+/** Waits until exactly `count` tasks run on live machines, each in its own slot and with the desired state `running`. */
 export async function running(cluster: Cluster, fleet: Fleet, count: number): Promise<readonly Task[]> {
   let tasks: readonly Task[] = []
   await until(`${count} of ${count} running on live nodes`, async () => {
@@ -44,7 +44,7 @@ export async function running(cluster: Cluster, fleet: Fleet, count: number): Pr
   return tasks
 }
 
-/** Asks every running replica over HTTP who it is. Says what is wrong, or undefined. */
+/** Asks every running replica for its task id over HTTP. Returns the first mismatch, or undefined. */
 export async function allAnswer(cluster: Cluster): Promise<string | undefined> {
   const { items } = await cluster.tasks.list({ service: 'demo_web' })
   const tasks = items.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away)

@@ -1,4 +1,4 @@
-/** A peer of the demo: `skein`, but its links go wrong when the demo says so. Only the process that spawned it has the channel to say it. */
+/** A demo peer: `skein` with injectable link faults. Only the parent process can inject them, over the IPC channel. */
 import { UdpSocket } from '../../overlay/datagram/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../overlay/transport/index.js'
@@ -7,7 +7,7 @@ import { createPeerOver } from '../../peer/peer.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliWorld } from '../system.js'
 
-/** Whose links fall silent, or work again; no names: everybody's. */
+/** Silences or heals the links to the named peers. An empty list means all peers. */
 export interface LinkOrder {
   readonly links: 'silent' | 'healed'
   readonly names: readonly string[]

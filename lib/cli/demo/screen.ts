@@ -39,7 +39,7 @@ const eventsLeast = 2
 export function drawPicture(picture: Picture): readonly string[] {
   const { width, height } = picture
   const nodes = nodeLines(picture)
-  // Head, keys and three blank lines are always there; tasks give way first, but for the rows the nodes need anyway.
+  // The headline, the keys and three blank lines always show. The task table shrinks first, down to the node table's height.
   const room = Math.max(0, height - 5)
   const tasks = clip(taskLines(picture), Math.max(nodes.length, room - eventsLeast))
   const left = Math.max(...nodes.map((line) => line.length)) + 4

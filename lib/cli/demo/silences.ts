@@ -1,4 +1,4 @@
-/** Networks fail where processes do not: who was only cut off keeps its tasks, and nothing is started twice. */
+/** The demo's network partitions: a node that is briefly cut off keeps its tasks, and no task starts twice. */
 import { connect } from '../../peer/client/client.js'
 import type { Fleet, Machine } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
@@ -6,11 +6,11 @@ import type { DemoCluster, Stage } from './story.js'
 
 /** How long a machine is cut off: enough for an election, less than a node may be silent before its tasks move. */
 const silenceMs = 4_000
-/** A restart that somebody decided on shows within this time after all is well again. */
+/** How long to watch for a late restart after the partition heals. */
 const calmMs = 1_500
 const askMs = 200
 
-/** Cuts the leader off, then a worker, and heals; what ran must run on, untouched. */
+/** Cuts off the leader, then a worker, and heals each partition. All tasks must keep running. */
 export async function playSilences({ fleet, cluster, ms, check }: Stage): Promise<void> {
   const leader = await leaderOf(cluster, fleet)
   const others = await connect(clientUrl(fleet, leader))
@@ -23,7 +23,7 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
         await fleet.silence(leader)
         try {
           const answering = before.answerUntil(fromMs + silenceMs)
-          answering.catch(() => undefined) // it is awaited below, if we come so far
+          answering.catch(() => undefined) // awaited below, unless an earlier step throws
           await others.kv.put('behind-its-back', 'written')
           ms.newLeaderAfterSilence = since(fromMs)
           const next = await leaderOf(others, fleet)
@@ -68,7 +68,7 @@ async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void
   })
 }
 
-/** The replicas of one moment: every attempt there was, and where the running ones listen. */
+/** A snapshot of the service: all task ids, and the URLs of the running tasks. */
 class Replicas {
   /** Machines with a replica. */
   readonly nodes: ReadonlySet<string>
@@ -89,7 +89,7 @@ class Replicas {
     return new Replicas(attemptsOf(items), urls, new Set(live.map(({ nodeName }) => nodeName ?? '')))
   }
 
-  /** Asks each replica again and again. Says who did not answer as itself, or undefined. */
+  /** Polls every replica until `endMs`. Returns the first wrong answer, or undefined. */
   async answerUntil(endMs: number): Promise<string | undefined> {
     while (performance.now() < endMs) {
       for (const [id, url] of this.#urls) {
@@ -101,7 +101,7 @@ class Replicas {
     return undefined
   }
 
-  /** Says what was restarted, moved or stopped since, or undefined; takes the time that a late decision would need to show. */
+  /** Waits `calmMs`, then describes the tasks restarted, moved or stopped since the snapshot. Undefined if there are none. */
   async untouched(cluster: DemoCluster, fleet: Fleet): Promise<string | undefined> {
     const gone = await this.answerUntil(performance.now() + calmMs)
     const tasks = await running(cluster, fleet, this.#urls.size)

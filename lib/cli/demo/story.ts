@@ -69,7 +69,7 @@ export async function deployWeb(cluster: Cluster): Promise<void> {
   for (const spec of services) await cluster.services.create(spec)
 }
 
-/** Plays the whole story once and checks every step of it. Told to stop, it fails the step it is at, and cleans up as always. */
+/** Plays the story once and checks every step. An abort fails the current step, and cleanup still runs. */
 export async function playStory(
   say: (text: string) => void,
   keep: 'keep' | 'remove',
@@ -80,7 +80,7 @@ export async function playStory(
   const interrupted = new Promise<never>((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
   })
-  interrupted.catch(() => undefined) // it may come between two checks; the next one asks
+  interrupted.catch(() => undefined) // an abort between two checks is seen by the next check
   const check = async (name: string, claim: () => Promise<string | undefined>): Promise<void> => {
     let why: string | undefined
     try {
@@ -93,7 +93,7 @@ export async function playStory(
     say(why === undefined ? `✔ ${name}` : `✖ ${name}: ${why}`)
     if (why !== undefined) throw new CheckFailed(name)
   }
-  // Since this process began, as a person waits for it: loading the code counts.
+  // Measure from the start of the process, because the user also waits for the code to load.
   const startedMs = 0
   const fleet = await Fleet.open(keep)
   let cluster: DemoCluster | undefined
@@ -121,12 +121,12 @@ export async function playStory(
   return { checks, ms }
 }
 
-/** What every scene of the story plays on. */
+/** The state that all steps of the story share. */
 export interface Stage {
   readonly fleet: Fleet
   readonly cluster: DemoCluster
   readonly ms: StoryTimes
-  /** Says and remembers whether it holds: a claim says why not. @throws {CheckFailed} */
+  /** Runs, prints and records a check. `claim` returns the reason for a failure, or undefined. @throws {CheckFailed} */
   check(name: string, claim: () => Promise<string | undefined>): Promise<void>
 }
 

@@ -1,4 +1,4 @@
-/** How the changes that flags ask for make another spec of a spec. Pure. */
+/** Applies the changes requested by flags to a spec. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../model/service.js'
 import type { ListSetting, ValueSetting } from './settings.js'
@@ -6,21 +6,21 @@ import type { ListSetting, ValueSetting } from './settings.js'
 export type Change =
   /** `undefined` puts the setting back to its default. */
   | { readonly type: 'set'; readonly setting: ValueSetting; readonly value: unknown }
-  /** These items and no others. */
+  /** Replaces the whole list. */
   | { readonly type: 'list'; readonly setting: ListSetting; readonly items: readonly unknown[] }
   | { readonly type: 'add'; readonly setting: ListSetting; readonly items: readonly unknown[] }
   | { readonly type: 'remove'; readonly setting: ListSetting; readonly names: readonly string[] }
 
 /**
- * A copy of `spec` in which only what the changes name is another. Removals come first, as in Docker: `--secret-rm a --secret-add source=b,target=a`
- * exchanges one for the other.
+ * Returns a copy of `spec` with the changes applied. Removals come first, as in Docker: `--secret-rm a --secret-add
+ * source=b,target=a` replaces one secret with the other.
  */
 export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): ServiceSpec {
   const inOrder = [...changes].sort((a, b) => Number(b.type === 'remove') - Number(a.type === 'remove'))
   return inOrder.reduce<ServiceSpec>(applyChange, spec)
 }
 
-/** What a removal names and the spec does not have, as `env A`: most likely a typing error. */
+/** The items to remove that the spec does not have, such as `env A`. They are most likely typos. */
 export function missingNames(spec: ServiceSpec, changes: readonly Change[]): readonly string[] {
   return changes.flatMap((change) => {
     if (change.type !== 'remove') return []
@@ -30,7 +30,7 @@ export function missingNames(spec: ServiceSpec, changes: readonly Change[]): rea
   })
 }
 
-/** The items of a list, or the pairs of a map; those that hold by default when the spec gives none. */
+/** The items of a list or the pairs of a map. Returns the defaults if the spec has none. */
 export function itemsOf(spec: ServiceSpec, { kind, path, fallback = [] }: ListSetting): readonly unknown[] {
   const value = valueAt(spec, path)
   const items = kind === 'map' ? Object.entries((value ?? {}) as object) : ((value ?? []) as readonly unknown[])
@@ -47,7 +47,7 @@ function applyChange(spec: ServiceSpec, change: Change): ServiceSpec {
   if (change.type === 'list') return withItemsAt(spec, setting, change.items)
   const before = itemsOf(spec, setting)
   const after = change.type === 'remove' ? without(before, change) : withItems(before, change)
-  // What was written stays as it was written where it means the same.
+  // Keep the spec as it was written if the items do not change.
   return isDeepStrictEqual(before, after) ? spec : withItemsAt(spec, setting, after)
 }
 
@@ -61,7 +61,7 @@ function without(items: readonly unknown[], { setting, names }: Extract<Change, 
   return items.filter((item) => !removed.has(setting.nameOf(item)))
 }
 
-/** A key that a map has already keeps its place and takes the new value; what a list has already stays as it is. */
+/** Adds items. An existing map key keeps its position and takes the new value. An existing list item is left unchanged. */
 function withItems(before: readonly unknown[], { setting, items }: Extract<Change, { type: 'add' }>): readonly unknown[] {
   const identityOf = setting.kind === 'map' ? setting.nameOf : setting.show
   const all = new Map(before.map((item) => [identityOf(item), item]))

@@ -5,10 +5,10 @@ import { itemsOf, valueAt } from './change.js'
 import { type ListSetting, type Setting, settings, type ValueSetting } from './settings.js'
 
 export interface Difference {
-  /** Of the setting, without dashes. */
+  /** The setting's flag, without dashes. */
   readonly flag: string
   readonly type: 'added' | 'removed' | 'changed'
-  /** `~ replicas 1 → 3`. Of a variable only the name is shown: its value may be a secret. */
+  /** For example `~ replicas 1 → 3`. A variable's value is never shown, because it may be a secret. */
   readonly text: string
 }
 

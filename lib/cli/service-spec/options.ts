@@ -1,11 +1,11 @@
-/** The table of settings as options of commander, and what was given of them as changes of a spec. */
+/** Turns the table of settings into commander options, and parsed options into changes of a spec. */
 import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { gathered } from '../flags.js'
 import type { Change } from './change.js'
 import { type ListSetting, type Surroundings, settings, type ValueSetting } from './settings.js'
 
-/** By which an update takes a setting away. In a whole new spec the same text is a value like any other. */
+/** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
 class Nothing {
   readonly text: string
   constructor(text: string) {
@@ -42,8 +42,8 @@ export function addChangeOptions(command: Command, surroundings: Surroundings): 
 }
 
 /**
- * What the flags change. `create`: of a spec that has a name and a command only. `update`: of the spec that a service has.
- * @param fileEnv What `--env-file` brings; flags win.
+ * Converts flags to changes. With `create` they apply to a bare spec, with `update` to the service's current spec.
+ * @param fileEnv The variables from `--env-file`. Flags override them.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function changesFrom(
@@ -120,7 +120,7 @@ function nameWord({ kind, flag }: ListSetting): string {
   return kind === 'map' ? 'key' : flag === 'constraint' ? 'expression' : flag === 'placement-pref' ? 'spread=attribute' : 'name'
 }
 
-/** As commander names it. */
+/** The property name under which commander stores the flag. */
 function attributeOf(flag: string): string {
   return new Option(`--${flag}`).attributeName()
 }

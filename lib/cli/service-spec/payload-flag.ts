@@ -1,4 +1,4 @@
-/** `--secret` and `--config`: which one a task is given, and under which name it finds it. */
+/** Parses `--secret` and `--config` into a source name and an optional target. */
 import { SkeinError } from '../../base/errors.js'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
 
@@ -18,7 +18,7 @@ function nameAndTarget(option: 'secret' | 'config', flag: string): readonly [nam
   return equals < 0 ? [flag, undefined] : [flag.slice(0, equals), flag.slice(equals + 1)]
 }
 
-/** As Docker writes it at length: `source=NAME,target=PATH`. */
+/** Docker's long syntax: `source=NAME,target=PATH`. */
 const longForm = /^(?:source|src|target|uid|gid|mode)=/
 const fileModes = { secret: '0400', config: '0444' } as const
 

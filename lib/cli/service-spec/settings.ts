@@ -1,7 +1,9 @@
 /**
- * The settings of a service as flags: one table for `service create`, for both forms of `service update`, and for what they say of a change.
- * A setting is a single value, a list or a map. A flag that sets a value is the same everywhere. Lists and maps have `--env` in `create`,
- * and `--env-add` and `--env-rm` in an update, as in Docker.
+ * The settings of a service as flags. One table serves `service create`, both forms of `service update` and the printed
+ * differences.
+ *
+ * A setting is a single value, a list or a map. A single value has the same flag everywhere. Lists and maps follow Docker:
+ * `--env` in `create`, and `--env-add` and `--env-rm` in an update.
  */
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
@@ -11,47 +13,47 @@ import { count, cpus, duration, memoryBytes, pairOf, spreadOf } from '../flags.j
 import { commandText, durationText, memoryText } from '../print.js'
 import { configUse, secretUse } from './payload-flag.js'
 
-/** What a flag's text may depend on. */
+/** The context needed to parse a flag's value. */
 export interface Surroundings {
   readonly cwd: string
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
 interface Common {
-  /** Without its dashes; also the setting's name where a change of it is printed. */
+  /** The flag without dashes. It also names the setting in printed differences. */
   readonly flag: string
   readonly placeholder: string
   readonly words: string
-  /** Where it stands in a `ServiceSpec`. */
+  /** The setting's path in a `ServiceSpec`. */
   readonly path: readonly string[]
 }
 
 export interface ValueSetting extends Common {
   readonly kind: 'value'
-  /** What holds when the setting is left out, as text. */
+  /** The default, as text. */
   readonly fallback: string
   /** @throws {InvalidArgumentError} */
   readonly parse: (text: string, surroundings: Surroundings) => unknown
   readonly show: (value: unknown) => string
   readonly choices?: readonly string[]
-  /** Texts by which an update takes the setting away. Without them a limit could never be lifted again. */
+  /** Values that clear the setting in an update. Without them a limit could never be removed. */
   readonly none?: readonly string[]
-  /** `create` and `update --name` have another way to say it. */
+  /** The flag does not exist for `create` and `update --name`, which take the setting in another way. */
   readonly isUpdateOnly?: boolean
 }
 
-/** Many things under one flag. A map's items are pairs of key and value. */
+/** A repeatable flag. A map's items are pairs of key and value. */
 export interface ListSetting extends Common {
   readonly kind: 'list' | 'map'
   readonly short?: string
-  /** Undefined: the flag names nothing. @throws {InvalidArgumentError} */
+  /** Returns undefined if the flag adds no item. @throws {InvalidArgumentError} */
   readonly parse: (text: string, surroundings: Surroundings) => unknown
-  /** What `--…-rm` goes by, of an item and of the flag's text. */
+  /** The name that `--…-rm` matches. `nameOf` takes it from an item, `nameIn` from the flag's value. */
   readonly nameOf: (item: unknown) => string
   readonly nameIn?: (text: string) => string
-  /** Two items with the same text are the same. Values of variables are not in it: they may be secrets. */
+  /** Formats an item. Items with equal text count as equal. Values of variables are omitted, because they may be secrets. */
   readonly show: (item: unknown) => string
-  /** The items that hold when none are given. */
+  /** The default items. */
   readonly fallback?: readonly unknown[]
 }
 
@@ -301,7 +303,7 @@ function wordsOf(text: string): readonly string[] {
   return split.words
 }
 
-/** `KEY=VALUE` as given; `KEY` alone takes what the shell has, and names nothing when the shell has nothing. */
+/** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
 function variable(text: string, { env }: Surroundings): Pair | undefined {
   const equals = text.indexOf('=')
   if (equals >= 0) return [text.slice(0, equals), text.slice(equals + 1)]

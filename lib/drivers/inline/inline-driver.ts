@@ -9,9 +9,9 @@ import { machineShare } from '../machine-share.js'
 
 /** What a task's function is given. */
 export interface InlineContext {
-  /** Fires when the task shall stop; past the grace the function is abandoned. */
+  /** Fires when the task must stop. The function is abandoned after the grace period. */
   readonly signal: AbortSignal
-  /** Only the task's own; the peer's is at hand anyway. */
+  /** Only the task's own variables. The peer's are in `process.env`. */
   readonly env: Readonly<Record<string, string>>
   /** The task's secrets by target: its own copies, overwritten when the function has ended. */
   readonly secrets: ReadonlyMap<string, Uint8Array>
@@ -26,16 +26,16 @@ export interface InlineContext {
   error(line: string): void
 }
 
-/** A task as a function. Its number is the exit code; none is 0. A throw is exit code 1. */
+/** A task as a function. It returns the exit code, or nothing for 0. A throw is exit code 1. */
 export type InlineFunction = (context: InlineContext) => Promise<number | undefined> | Promise<void>
 
 export interface InlineDriverOptions {
-  /** What a task's command[0] may name. */
+  /** The available functions. A task selects one by its `command[0]`. */
   readonly functions: Readonly<Record<string, InlineFunction>>
 }
 
 const logBounds = { dir: undefined, bytesMax: 256 * 1024, filesMax: 2, endedBytesMax: 64 * 1024 * 1024 }
-/** As for a process that SIGKILL ended. */
+/** The exit code of a process killed by SIGKILL. */
 const abandonedCode = 137
 
 /**
@@ -89,7 +89,7 @@ class InlineUnit implements Unit {
     }
     assert(this.#state === 'prepared', 'a unit is started once')
     this.#state = 'started'
-    // Not awaited: it may run for months. Both outcomes are taken, also long after the task was abandoned.
+    // Not awaited: the function may run for months. A rejection is handled even after the task was abandoned.
     void this.#run().then(
       (code) => this.#end(endOf(code)),
       (error: unknown) => this.#end({ code: 1, why: messageOf(error) }),
@@ -135,7 +135,7 @@ class InlineUnit implements Unit {
 
   #write(stream: UnitLogLine['stream'], text: string): void {
     const splitter = new LineSplitter()
-    // In memory, so it is kept when this returns.
+    // The log is in memory, so the append completes synchronously.
     void this.#log.append(stream, splitter.push(Buffer.from(`${text}\n`)))
   }
 

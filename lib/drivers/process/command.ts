@@ -5,11 +5,11 @@ import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import type { Assigned } from '../driver.js'
 
-/** A task's command with everything about it looked up and found usable. */
+/** A task's command, resolved and validated. */
 export interface ReadyCommand {
   /** Absolute path of the file that is run. */
   readonly file: string
-  /** As the user wrote it; the process sees it as its own name. */
+  /** The command name as the user wrote it. The process gets it as `argv[0]`. */
   readonly name: string
   readonly args: readonly string[]
   readonly workingDir: string
@@ -17,10 +17,10 @@ export interface ReadyCommand {
   readonly stopSignal: NodeJS.Signals
 }
 
-/** What a task inherits from the peer; everything else of the peer's environment stays with the peer. */
+/** The only environment variables that a task inherits from the peer. */
 const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR'] as const
 
-/** Inherited base, then the task's own, then who it is. */
+/** Merges the inherited variables, the task's own, and those that identify the task. Later ones win. */
 export function environmentOf(task: Assigned, peerEnv: NodeJS.ProcessEnv): Record<string, string> {
   const env: Record<string, string> = {}
   for (const name of inherited) {
@@ -45,12 +45,12 @@ export async function readyCommand(task: Assigned, peerEnv: NodeJS.ProcessEnv): 
   return { file, name, args, workingDir, env, stopSignal }
 }
 
-/** Of one argument, or of one variable with its name: 32 pages of memory, the last byte of them 0 (MAX_ARG_STRLEN, execve(2)). */
+/** The limit for one argument or one `NAME=VALUE`: 32 pages, less the final NUL (MAX_ARG_STRLEN, execve(2)). */
 const textBytesMax = 32 * 4096 - 1
-/** Other processors may have larger pages, and with them another limit: there the start says whether it was too much. */
+/** Other architectures may have larger pages and so a higher limit. There the spawn itself reports the error. */
 const hasSmallPages = process.platform === 'linux' && process.arch === 'x64'
 
-/** Names the first text that is longer than Linux hands to a program. */
+/** Describes the first argument or variable that exceeds Linux's limit. */
 export function tooLongFor(command: readonly string[], env: Readonly<Record<string, string>>): string | undefined {
   const texts = [
     ...Object.entries(env).map(([name, value]) => [`variable ${name}`, `${name}=${value}`] as const),
@@ -113,7 +113,7 @@ async function isExecutable(file: string): Promise<boolean> {
     await access(file, fsConstants.X_OK)
     return true
   } catch {
-    return false // the answer itself
+    return false // `access` throws if the file is not executable
   }
 }
 

@@ -2,17 +2,17 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** The variable by which a guardian knows the processes of its peer, also those it was never told of. */
+/** The environment variable by which a guardian finds its peer's tasks, including unregistered processes. */
 export const markVariable = 'SKEIN_GUARD'
 
 const respawnDelayMs = 100
 const closeMaxMs = 10_000
 
 /**
- * Reads `+ GROUP` and `- GROUP` until its input ends, which it does when the peer ends, however. Then it kills
- * the groups it was told of, and every process that carries the mark $1: that closes the moment between a
- * spawn and its report, and finds those that made a session of their own. Again until none is left,
- * for a process may fork while it is being looked for. Last it removes the directory $2, which may hold the tasks' secrets and configs.
+ * Reads `+ GROUP` and `- GROUP` until stdin closes, which happens when the peer exits for any reason. It then kills the
+ * registered groups and every process that carries the mark $1. The mark finds processes that were not registered yet, or that
+ * started their own session. The search repeats, because a process may fork meanwhile. Finally the script removes the directory
+ * $2, which may hold secrets and configs.
  */
 const script = `
 trap '' HUP INT TERM QUIT USR1 USR2
@@ -37,9 +37,9 @@ done
 `
 
 /**
- * A tiny helper process (a POSIX shell, about 1 MB) that outlives the peer by a moment and takes its tasks along.
- * It holds one end of a pipe; when the peer's end closes (SIGKILL, crash, exit), every process group it was told of is killed.
- * It runs in a session of its own and ignores signals a terminal or a service manager sends around. If it is killed, another takes its place.
+ * A small helper process (a POSIX shell, about 1 MB) that kills the tasks when their peer dies. It reads a pipe from the peer,
+ * and kills every registered process group when the pipe closes (SIGKILL, crash, exit). It runs in its own session and ignores
+ * signals from terminals and service managers. A killed helper is replaced.
  */
 export class Guardian {
   readonly #mark: string
@@ -50,8 +50,8 @@ export class Guardian {
   #closed = false
 
   /**
-   * @param mark Unique for this start of the peer; tasks carry it in their environment as `markVariable`.
-   * @param files Directory that ends with the peer; none when empty.
+   * @param mark Unique for this start of the peer. Tasks carry it in their environment as `markVariable`.
+   * @param files A directory to remove when the peer exits, or the empty string.
    */
   constructor(mark: string, files = '') {
     this.#mark = mark
@@ -70,7 +70,7 @@ export class Guardian {
     const shell = spawn('/bin/sh', ['-c', script, 'skein-guardian', `${markVariable}=${this.#mark}`, this.#files], {
       detached: true,
       cwd: '/',
-      // No mark of its own: neither this guardian nor one of an outer peer may take it for a task.
+      // The helper carries no mark, so that neither it nor an outer peer's guardian mistakes it for a task.
       env: { PATH: process.env.PATH ?? '/usr/bin:/bin' },
       stdio: ['pipe', 'ignore', 'ignore'],
     })
@@ -82,21 +82,20 @@ export class Guardian {
       isGone = true
       if (this.#shell === shell) this.#shell = undefined
       if (this.#closed) return
-      // At once the first time; one that cannot live at all (no /bin/sh) is not tried in a tight loop.
+      // Respawn at once, unless the helper died right after its start (no /bin/sh). That would be a tight loop.
       if (performance.now() - startedAt > respawnDelayMs) this.#again()
       else this.#again(respawnDelayMs)
     }
     shell.on('error', gone).on('exit', gone)
-    // Its pipe breaks when it is killed; `exit` tells.
-    // Without one where there was no file descriptor left for it: then `error` follows.
+    // The `exit` handler deals with a broken pipe. `stdin` is missing if file descriptors ran out, and then `error` follows.
     shell.stdin?.on('error', () => {})
-    // Neither keeps the host process alive.
+    // Neither the helper nor its pipe may keep the host process alive.
     shell.unref()
     if (shell.stdin instanceof Socket) shell.stdin.unref()
     for (const group of this.#groups) this.#tell(`+ ${group}\n`)
   }
 
-  /** Another in its place. Where there is no memory for one just now, nobody is there to hear of it: it is tried until there is. */
+  /** Respawns the helper. Retries if the spawn throws (out of memory), because no caller could handle the error. */
   #again(delayMs = 0): void {
     if (delayMs > 0) {
       this.#respawn = setTimeout(() => this.#again(), delayMs).unref()
@@ -109,18 +108,18 @@ export class Guardian {
     }
   }
 
-  /** To be called in the same turn in which the group was spawned: libuv writes a small line to a pipe at once. */
+  /** Registers a group. Call it in the same turn as the spawn: libuv writes a short line to a pipe synchronously. */
   watch(group: number): void {
     this.#groups.add(group)
     this.#tell(`+ ${group}\n`)
   }
 
-  /** The group is empty: its number may be used by others from now on. */
+  /** Unregisters an empty group, because its id may be reused. */
   forget(group: number): void {
     if (this.#groups.delete(group)) this.#tell(`- ${group}\n`)
   }
 
-  /** Resolves when the helper has ended, which kills what is still running; or after a while, where the kernel keeps it waiting. */
+  /** Ends the helper, which kills any remaining tasks. Waits at most `closeMaxMs`, in case it blocks in the kernel. */
   async close(): Promise<void> {
     this.#closed = true
     clearTimeout(this.#respawn)

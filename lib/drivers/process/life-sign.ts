@@ -2,20 +2,20 @@ import { readFileSync, readlinkSync, renameSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 
-/** No task's directory begins with a dot. */
+/** The leading dot avoids a clash with task directories. */
 const signName = '.alive'
 const processesName = '.processes'
-/** A socket's: macOS takes 104 bytes, the last of them 0. What is longer is cut without a word, and then names something else. */
+/** The longest socket path: macOS allows 104 bytes including the final NUL. A longer path is silently truncated. */
 const pathMaxBytes = 103
 
 /**
- * Shows that the process that uses a directory lives, also to other containers, where its pid says nothing:
- * a Unix socket there, at which the kernel answers for exactly as long.
+ * A Unix socket in a directory, which accepts connections for exactly as long as the directory's owner lives. Unlike a pid, this
+ * liveness check also works from other containers.
  */
 export class LifeSign {
   #server: Server | undefined
 
-  /** In one turn. Best effort: a directory without a sign is never taken for a dead one's. */
+  /** Creates the socket synchronously. Best effort: a directory without a socket is never treated as abandoned. */
   show(dir: string): void {
     this.hide()
     if (!hasRoom(dir)) return
@@ -25,9 +25,9 @@ export class LifeSign {
     this.#server = server
     try {
       writeFileSync(join(dir, processesName), processesHere())
-      // `exclusive`: a worker of node:cluster would otherwise leave it to its primary, which lives on.
+      // Without `exclusive`, a node:cluster worker would delegate the socket to its primary, which outlives it.
       server.listen({ path: unready, exclusive: true }).unref()
-      // Between its making and its listening a socket refuses as that of a dead process does.
+      // Rename only after listening. Between bind and listen a socket refuses connections, like that of a dead process.
       if (server.listening) renameSync(unready, join(dir, signName))
     } catch {
       this.hide()
@@ -40,7 +40,7 @@ export class LifeSign {
   }
 }
 
-/** Which processes this one sees: containers have their own. */
+/** Identifies this process's pid namespace. Each container has its own. */
 export function processesHere(): string {
   try {
     return readlinkSync('/proc/self/ns/pid')
@@ -49,7 +49,7 @@ export function processesHere(): string {
   }
 }
 
-/** Whether the process that gave its sign saw the same processes as this one. */
+/** Whether the directory's owner ran in the same pid namespace as this process. */
 export function seesProcessesOf(dir: string): boolean {
   try {
     return readFileSync(join(dir, processesName), 'utf8') === processesHere()
@@ -62,7 +62,7 @@ function hasRoom(dir: string): boolean {
   return Buffer.byteLength(join(dir, signName)) <= pathMaxBytes
 }
 
-/** True only where a process gave its sign and has ended. */
+/** True only if the directory has a liveness socket and its owner has exited. */
 export async function isForsaken(dir: string): Promise<boolean> {
   if (!hasRoom(dir)) return false
   return new Promise((resolve) => {

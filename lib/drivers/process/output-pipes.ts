@@ -1,6 +1,6 @@
 /**
- * The pipes that a task writes to. Node gives a child sockets, and Linux opens no socket by its path: `echo > /dev/stdout` fails there, as
- * nginx's usual configuration and many entry points do it. FIFOs can be opened.
+ * FIFOs for a task's output. Node gives a child sockets, which Linux cannot open by path, so `echo > /dev/stdout` fails. nginx's
+ * usual configuration and many entry points rely on that path, and it works with FIFOs.
  */
 import { execFile } from 'node:child_process'
 import { closeSync, constants, openSync, unlinkSync } from 'node:fs'
@@ -14,10 +14,10 @@ export interface OutputPipe {
   readonly taskEnd: number
 }
 
-/** Of the FIFOs for stdout and stderr. */
+/** The paths of the FIFOs for stdout and stderr. */
 export type PipePaths = readonly [stdout: string, stderr: string]
 
-/** Made by one call of `mkfifo`: larger spares calls, smaller leaves fewer files that are never used. */
+/** FIFOs per `mkfifo` call. A larger batch saves calls, and a smaller batch leaves fewer unused files. */
 const batchSize = 32
 
 export class OutputPipes {
@@ -33,7 +33,7 @@ export class OutputPipes {
     this.#dir = dir
   }
 
-  /** For one task. Undefined where there are no FIFOs: sockets do as well for all that do not open them by path. */
+  /** Reserves two FIFOs for one task. Returns undefined if none are available; the task then gets sockets. */
   async reserve(): Promise<PipePaths | undefined> {
     while (this.#paths.length < 2) {
       if (this.#isUnavailable) return undefined
@@ -45,26 +45,26 @@ export class OutputPipes {
     return this.#paths.splice(0, 2) as [string, string]
   }
 
-  /** The task was not started. */
+  /** Takes back the FIFOs of a task that was not started. */
   giveBack(paths: PipePaths): void {
     this.#paths.push(...paths)
   }
 
-  /** Says whether there are some now. */
+  /** Creates a batch of FIFOs and returns whether that succeeded. */
   #make(): Promise<boolean> {
     const paths = Array.from({ length: batchSize }, () => join(this.#dir, `.pipe-${++this.#made}`))
     return new Promise((resolve) => {
-      // A task may go on as another user: what it was given it may open again. The directory keeps everybody else away.
+      // Mode 622 lets a task reopen its output after switching to another user. The private directory keeps others out.
       execFile('mkfifo', ['-m', '622', ...paths], (error) => {
         if (error === null) this.#paths.push(...paths)
-        else if (error.code === 'ENOENT') this.#isUnavailable = true // no such program here
+        else if (error.code === 'ENOENT') this.#isUnavailable = true // mkfifo is not installed
         resolve(error === null)
       })
     })
   }
 }
 
-/** Undefined where they cannot be opened: the spawn that follows says why, for it needs as much. */
+/** Returns undefined if the FIFOs cannot be opened. The spawn needs descriptors too, and reports the cause. */
 export function openPipes([out, error]: PipePaths): readonly [OutputPipe, OutputPipe] | undefined {
   const stdout = openPipe(out)
   const stderr = stdout && openPipe(error)
@@ -73,7 +73,7 @@ export function openPipes([out, error]: PipePaths): readonly [OutputPipe, Output
   return undefined
 }
 
-/** Tells when its last writer is gone, also while earlier bytes still wait for their reader. */
+/** A pipe reader that reports when the last writer closes, even while data is still buffered. */
 export class PipeSource extends Socket {
   #onEnd: (() => void) | undefined
 
@@ -92,17 +92,17 @@ function discard({ source, taskEnd }: OutputPipe): void {
   source.destroy()
 }
 
-/** Without a name nobody else can open it. */
+/** Opens both ends, then unlinks the FIFO so that no other process can open it. */
 function openPipe(path: string): OutputPipe | undefined {
   let ours: number | undefined
   try {
-    // The reader first, without waiting for a writer; the writer must wait when the pipe is full, so it is opened without O_NONBLOCK.
+    // Open the read end first, without waiting for a writer. The write end has no O_NONBLOCK, so a full pipe blocks the task.
     ours = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
     const taskEnd = openSync(path, constants.O_WRONLY)
     unlinkSync(path)
     return { source: new PipeSource({ fd: ours, readable: true, writable: false }), taskEnd }
   } catch {
     if (ours !== undefined) closeSync(ours)
-    return undefined // no file descriptors left, say
+    return undefined // for example, no file descriptors are left
   }
 }

@@ -3,8 +3,8 @@ import { readdir, readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * What Linux says of running processes, under /proc. On other systems every answer is "nothing known",
- * and what depends on it is not done (the callers say what that costs).
+ * Reads process information from Linux's /proc. On other systems the results are empty, and callers skip the work that depends on
+ * them.
  */
 
 /** A process that carries our mark in its environment. */
@@ -17,22 +17,22 @@ export interface MarkedProcess {
 interface ProcessStat {
   readonly state: string
   readonly group: number
-  /** Clock ticks since boot; with the pid it names a process for ever, for a pid alone is used again. */
+  /** The start time in clock ticks since boot. Pids are reused, but a pid and a start time identify one process. */
   readonly startedAt: string
   readonly exitStatus: number
 }
 
-/** When the process started, in the machine's own words; undefined when it does not run. */
+/** The process's start time as an opaque string, or undefined if there is no such process. */
 export function startTimeOf(pid: number): string | undefined {
   return readStatSync(pid)?.startedAt
 }
 
-/** Wait status of a process that ends just now, before it is reaped; 0 while it runs, undefined where nothing is known. */
+/** The wait status of an exiting process that is not reaped yet. 0 while it runs, undefined if unknown. */
 export function exitStatusOf(pid: number): number | undefined {
   return readStatSync(pid)?.exitStatus
 }
 
-/** True while the process runs; one that has ended but was not yet reaped does not. Without /proc the difference is not seen. */
+/** Whether the process runs. A zombie does not count, except on systems without /proc. */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0)
@@ -44,10 +44,10 @@ export function isRunning(pid: number): boolean {
   return stat !== undefined && !isOver(stat)
 }
 
-/** Looks again and again whether a process of the group runs; one that has ended but was not yet reaped does not count. */
+/** Polls whether any process of a group runs. Zombies do not count. */
 export class GroupWatch {
   readonly #group: number
-  /** Found alive last time: most likely it still is, and nobody else has to be looked at. */
+  /** The pid found alive last time. Checking it first usually avoids a scan of /proc. */
   #last: number | undefined
 
   constructor(group: number) {
@@ -100,7 +100,7 @@ function isNoSuchProcess(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ESRCH'
 }
 
-/** Zombie or dead: it holds nothing but its number. */
+/** A zombie or dead process holds no resources except its pid. */
 function isOver(stat: ProcessStat): boolean {
   return stat.state === 'Z' || stat.state === 'X'
 }
@@ -122,10 +122,10 @@ async function readStat(pid: number): Promise<ProcessStat | undefined> {
 }
 
 const readMaxMs = 1_000
-/** Reads that the kernel has not answered yet. Each holds a thread of the few there are: whoever asks again waits for the same. */
+/** Pending reads by pid. Each blocks one of the few pool threads, so concurrent callers share a read. */
 const reading = new Map<number, Promise<string>>()
 
-/** Empty for one that has ended, belongs to another user, or is not told of within `readMaxMs`. */
+/** Returns '' if the process has ended, belongs to another user, or cannot be read within `readMaxMs`. */
 async function readEnvironment(pid: number): Promise<string> {
   let text = reading.get(pid)
   if (text === undefined) {

@@ -17,34 +17,38 @@ import { ProcessUnit, settleMs } from './process-unit.js'
 import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } from './task-files.js'
 
 export interface ProcessDriverOptions {
-  /** Where logs and the records of running processes live; used by one peer at a time. Leave out: logs in memory, no records. */
+  /** The directory for logs and process records, used by one peer at a time. Default: logs in memory, no records. */
   readonly dir?: string
   /** Bytes of one log file of a task, from 32 KiB. Default 1 MiB. */
   readonly logBytesMax?: number
   /** Log files kept per task: at most logBytesMax × logFilesMax bytes. Default 2. */
   readonly logFilesMax?: number
-  /** Bytes that the logs of all ended tasks take together; past it those of tasks that ended first go. Default 1 GiB, in memory 64 MiB. */
+  /** Size limit for the logs of all ended tasks together; the oldest are dropped first. Default 1 GiB, in memory 64 MiB. */
   readonly endedLogsBytesMax?: number
 }
 
 /**
- * Runs each task as a child process in a process group of its own.
+ * Runs each task as a child process in its own process group.
  *
- * - Environment: PATH, HOME, LANG and TMPDIR of the peer, then the task's own, then SKEIN_TASK, SKEIN_SERVICE, SKEIN_SLOT
- *   (and SKEIN_GUARD, by which leftovers are found). The working directory is the task's, else the peer's.
- * - Secrets are files of mode 0400 in the directory that SKEIN_SECRETS names, on tmpfs where /dev/shm is one. They are there from the
- *   start of the process until its whole group has ended, and end with the peer, however it ends.
- * - Configs are files of mode 0444 in the directory that SKEIN_CONFIGS names, which stands for the root of their targets: that of
- *   /etc/app.conf is $SKEIN_CONFIGS/etc/app.conf. They come and go with the secrets.
- * - The stop signal goes to the whole group; past the grace SIGKILL does. When the first process ends, the rest of its group is killed.
- * - Output is kept in bounded, rotating files, until the task is no longer listed; a task that floods waits on its pipe. On Linux a task
- *   may open its output by path (`/dev/stdout`).
- * - Where process 1 is a Node process, tasks run under a helper that waits for what they leave behind, if there is Perl: see `reaper`.
- * - No task outlives its peer, however that dies: see `Guardian`. Should the guardian be killed with it, the next start on the
- *   same `dir` kills what is left, also after it was moved; a copy of it leaves the tasks of a running peer alone. Where /dev/shm is
- *   a tmpfs, or there was no `dir`, the next start of any peer of this user does that sees them.
- *   Finding processes that left their group needs Linux (/proc), and that they kept their environment: a command stays in the foreground.
- * - `resources.limit` is NOT enforced: a plain process has no such fence. `resources.reserve` counts for placement only.
+ * Environment: the peer's PATH, HOME, LANG and TMPDIR, then the task's variables, then SKEIN_TASK, SKEIN_SERVICE, SKEIN_SLOT and
+ * SKEIN_GUARD (used to find leftover processes). The working directory defaults to the peer's.
+ *
+ * Secrets are files of mode 0400 in $SKEIN_SECRETS, on tmpfs if /dev/shm is a tmpfs. Configs are files of mode 0444 under
+ * $SKEIN_CONFIGS: the target /etc/app.conf becomes $SKEIN_CONFIGS/etc/app.conf. Both exist from the start of the process until
+ * its whole group has ended, or until the peer exits for any reason.
+ *
+ * The stop signal goes to the whole group, followed by SIGKILL after the grace period. When the first process ends, the rest of
+ * its group is killed. If process 1 is Node and Perl is installed, a helper reaps the task's orphans: see `reaper`.
+ *
+ * Output is kept in bounded, rotating files until the task is no longer listed. A task that floods its output blocks on the pipe.
+ * On Linux a task may open its output by path (`/dev/stdout`).
+ *
+ * No task outlives its peer: see `Guardian`. If the guardian is killed too, the next start on the same `dir` kills the leftovers,
+ * even after `dir` was moved. A start on a copy of `dir` leaves a running peer's tasks alone. If /dev/shm is a tmpfs or there was
+ * no `dir`, the next start of any peer of this user kills the leftovers that it can see. Processes that left their group are
+ * found only on Linux and only if they kept their environment, so commands should stay in the foreground.
+ *
+ * `resources.limit` is NOT enforced. `resources.reserve` counts for placement only.
  *
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
@@ -58,24 +62,24 @@ export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver
   return new ProcessDriver(dir, shelf)
 }
 
-/** What a unit leaves on disk while it runs; with the start time the pid cannot be taken for another process's. */
+/** The on-disk record of a running unit. The start time guards against pid reuse. */
 interface ProcessRecord {
   readonly pid: number
   readonly startedAt: string | undefined
 }
 
-/** Tell a task where its secrets and configs are. */
+/** The environment variables that point to a task's secrets and configs. */
 const dirVariables = { secrets: 'SKEIN_SECRETS', configs: 'SKEIN_CONFIGS' } as const satisfies Record<keyof Layout, string>
-/** Whose the directory is: the mark of the last start, the directory itself, the peer's process; a line each. */
+/** Identifies the directory's owner in three lines: the mark of the last start, the directory's inode, the peer's process. */
 const markFile = 'guard'
 const recordFile = 'process.json'
-/** What tasks print is for no other user. */
+/** Other users must not read task output. */
 const privateMode = 0o700
-/** A process may fork while it is being looked for: look again, this often. */
+/** The maximum number of scans per sweep. One is not enough, because a process may fork during a scan. */
 const sweepRoundsMax = 8
-/** A look at all processes takes no longer, killing included. */
+/** The time limit for one sweep, including the kills. */
 const sweepMaxMs = 15_000
-/** How often we look whether what was killed has ended. */
+/** The interval for polling whether killed processes have ended. */
 const endPollMs = 5
 
 class ProcessDriver implements RuntimeDriver {
@@ -135,7 +139,7 @@ class ProcessDriver implements RuntimeDriver {
         return opened
       },
       beforeSpawn: () => {
-        // The guardian's arguments name the directory to everybody on this machine.
+        // Create the directory first, because the guardian's arguments reveal its name to every user of this machine.
         this.#files.claim()
         this.#guardian.ensure()
         if (secrets.size === 0 && configs.size === 0) return
@@ -168,7 +172,7 @@ class ProcessDriver implements RuntimeDriver {
     })
   }
 
-  /** Nothing can be taken over: a process whose pipes are gone is no longer ours. So what is left of before is killed, then replaced. */
+  /** Adopts nothing, because a process is useless once its pipes are gone. Leftover processes are killed and then replaced. */
   async recover(): Promise<ReadonlyMap<string, Unit>> {
     await this.#open()
     return new Map()
@@ -185,7 +189,7 @@ class ProcessDriver implements RuntimeDriver {
     await this.#files.close()
   }
 
-  /** Only of what there is. */
+  /** `SKEIN_SECRETS` and `SKEIN_CONFIGS`, each only if the task has any. */
   #dirsOf(task: Assigned): Readonly<Record<string, string>> {
     const kinds = (['secrets', 'configs'] as const).filter((kind) => task[kind].size > 0)
     return Object.fromEntries(kinds.map((kind) => [dirVariables[kind], this.#files.dirOf(task.id, kind)]))
@@ -200,24 +204,24 @@ class ProcessDriver implements RuntimeDriver {
   }
 
   /**
-   * Ends what dead peers left, whose next start may never come. Makes the directory ours: kills what an earlier start on it left, keeps only
-   * the logs of its tasks, leaves our mark.
+   * Cleans up after dead peers, then claims the directory. Kills the processes of an earlier start, keeps only their logs, and
+   * writes this start's mark.
    */
   async #takeOver(): Promise<void> {
     const dir = this.#dir
     for (const { mark, isSeenHere } of await forsaken()) {
-      // Another container's tasks are killed by a start that sees them: it finds the sign then.
+      // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
       if (isSeenHere) await killMarked(mark, () => true)
       await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')
     }
     if (dir === undefined) return
     try {
-      // One that is there may be others' too, or a volume's: the tasks' own directories in it are private.
+      // An existing directory keeps its mode, because it may be shared or a volume. The task directories in it are private.
       await mkdir(dir, { recursive: true, mode: privateMode })
       const units = (await readdir(dir)).filter((name) => name.startsWith(unitPrefix)).map((name) => join(dir, name))
       const place = await placeOf(dir)
       const [mark = '', markedPlace, owner = ''] = (await readText(join(dir, markFile)))?.split('\n') ?? []
-      // In a copy of a running peer's directory the records speak of that peer's tasks.
+      // In a copy of a running peer's directory, the records refer to that peer's live tasks.
       const isOthers = markedPlace !== place && mayRun(owner)
       if (mark !== '' && !isOthers) {
         for (const unit of units) await killRecorded(unit)
@@ -229,7 +233,7 @@ class ProcessDriver implements RuntimeDriver {
         await rm(join(unit, recordFile), { force: true })
         await rmdir(unit).catch(() => {}) // not empty: its task has printed something
       }
-      // The mark names where secrets will lie. A file that is there would keep the mode it has.
+      // The mark reveals the path of the secrets. Remove the old file, because overwriting would keep its mode.
       await rm(join(dir, markFile), { force: true })
       await writeFile(join(dir, markFile), [this.#mark, place, ownerHere()].join('\n'), { mode: 0o600 })
     } catch (error) {
@@ -242,32 +246,32 @@ class ProcessDriver implements RuntimeDriver {
     }
   }
 
-  /** Kills what left the group of a task that is over. One look serves all who asked before it began. */
+  /** Kills processes that left the group of an ended task. One sweep serves all calls made before it began. */
   #sweep(): Promise<void> {
     this.#sweepNext ??= (this.#sweepUnderWay ?? Promise.resolve()).then(() => {
       this.#sweepUnderWay = this.#sweepNext
       this.#sweepNext = undefined
       const swept = killMarked(this.#mark, (task) => task === undefined || !this.#running.has(task))
-      // The kernel may keep us waiting for what it says of a process that hangs: no task's end waits with us.
+      // Reading /proc can block on a hung process. That must not hold up the end of other tasks.
       return Promise.race([swept, sleep(sweepMaxMs, undefined, { ref: false })])
     })
     return this.#sweepNext
   }
 }
 
-/** Names a directory: it keeps device and inode when it is moved, and a copy has others. */
+/** Identifies a directory by device and inode. A move keeps both, and a copy gets a new inode. */
 async function placeOf(dir: string): Promise<string> {
-  const { dev, ino } = await stat(dir, { bigint: true }) // some file systems number beyond 2^53
+  const { dev, ino } = await stat(dir, { bigint: true }) // inode numbers can exceed 2^53
   return `${dev}:${ino}`
 }
 
-/** This process: its pid, its start time, and among which processes the pid names it. */
+/** Identifies this process by pid, start time and pid namespace. */
 function ownerHere(): string {
   const { pid } = process
   return [pid, startTimeOf(pid) ?? '', processesHere()].join(' ')
 }
 
-/** Of a container's peer nothing can be told from outside: it may run. */
+/** Whether the owner may still run. An owner in another pid namespace cannot be checked, so it counts as running. */
 function mayRun(owner: string): boolean {
   const [pid = '', startedAt = '', processes = ''] = owner.split(' ')
   if (processes !== processesHere()) return true
@@ -301,7 +305,7 @@ async function killMarked(mark: string, isLeftover: (task: string | undefined) =
       killed.add(pid)
     }
   }
-  // A process that is killed loses its environment, by which we find it, before its files and ports.
+  // A killed process loses its environment, and so its mark, before it releases its files and ports. Wait for its exit.
   const untilMs = performance.now() + settleMs
   while ([...killed].some(isRunning) && performance.now() < untilMs) await sleep(endPollMs)
 }
@@ -310,7 +314,7 @@ function kill(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // It has ended meanwhile, or became another user's.
+    // The process has already ended, or now belongs to another user.
   }
 }
 
@@ -322,7 +326,7 @@ async function readText(file: string): Promise<string | undefined> {
   }
 }
 
-/** A torn or foreign file is no record. */
+/** Returns undefined for a torn or foreign file. */
 function parseRecord(text: string | undefined): ProcessRecord | undefined {
   try {
     const value: unknown = JSON.parse(text ?? 'null')

@@ -13,29 +13,29 @@ import { GroupWatch } from './proc-table.js'
 import { explained } from './spawn-failure.js'
 import { type Exit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
 
-/** What a unit asks of the driver it belongs to. */
+/** The callbacks from a unit to its driver. */
 export interface UnitHost {
-  /** Pipes for stdout and stderr; asked for before the last look at whether the task is still wanted. */
+  /** Reserves pipes for stdout and stderr. Called before the last check that the task is still wanted. */
   preparePipes(): Promise<void>
   openPipes(): TaskStart['pipes']
-  /** Before the spawn: someone must be there who kills the group when the peer dies, and the task's secrets and configs are laid out. */
+  /** Ensures that the guardian runs, and writes the task's secrets and configs. */
   beforeSpawn(): void
-  /** Nothing came of it: takes back what was laid out, and forgets the secrets, for the unit may be kept long after. */
+  /** Called if no process was spawned. Removes the files and zeroes the secrets, because the unit may be kept much longer. */
   notSpawned(): Promise<void>
-  /** In the same turn in which the group is known. */
+  /** Called synchronously as soon as the group id is known. */
   spawned(group: number): void
-  /** The group is empty: forget it, and kill what left it. */
+  /** Called when the group is empty. Unregisters it and kills any process that left it. */
   ended(group: number): Promise<void>
-  /** The log takes no more lines. */
+  /** Called when the log is closed. */
   closed(): void
   /** Frees the task's directory. */
   removed(): Promise<void>
 }
 
-/** Each stream is read no faster than this: a flood must not take the thread that also carries heartbeats. About 10 MiB/s. */
+/** Limits each stream to about 10 MiB/s, so that a flood of output cannot delay heartbeats. */
 const pace = { bytes: 1024 * 1024, perMs: 100 }
 const groupPollMs = 25
-/** After SIGKILL: how long to wait for the kernel, and for the pipes of what is dead. */
+/** How long to wait after SIGKILL for processes to end and for their pipes to close. */
 export const settleMs = 2_000
 
 /** One task as a process group of its own. Made by the process driver. */
@@ -49,7 +49,7 @@ export class ProcessUnit implements Unit {
   #group: number | undefined
   #hasExited = false
   #stop: { readonly atMs: number; readonly graceMs: number; readonly timer: NodeJS.Timeout } | undefined
-  /** Rejects when it cannot be stopped. */
+  /** Rejects if the process group cannot be stopped. */
   #refused = refusal()
   #forced = false
   #isGroupEmpty = false
@@ -92,7 +92,7 @@ export class ProcessUnit implements Unit {
     void this.#watch(started)
   }
 
-  /** A stop may have been asked for while nobody knew the group. */
+  /** Records the group, and delivers a stop that was requested before the group id was known. */
   #spawned(group: number): void {
     this.#group = group
     this.#host.spawned(group)
@@ -108,7 +108,7 @@ export class ProcessUnit implements Unit {
       this.#end({ code: 128 + osConstants.signals.SIGTERM, why: 'stopped before it started' })
       await this.#host.notSpawned()
     }
-    // Once nobody is in its group, the number may be another's.
+    // Never signal an empty group, because its id may have been reused.
     if (this.#state === 'started' && !this.#isGroupEmpty) this.#askToStop(graceMs)
     await Promise.race([this.#ended.promise, this.#refused.promise])
   }
@@ -137,22 +137,22 @@ export class ProcessUnit implements Unit {
     this.#forced = true
     if (this.#signal('SIGKILL')) return
     const { reject } = this.#refused
-    // Asked again, it is tried again: somebody may have seen to it.
+    // Let the next `stop` try again. An operator may have fixed the permissions by then.
     this.#refused = refusal()
     this.#stop = undefined
     reject(new Error('its processes run as another user, who alone can end them; or give the peer the right to'))
   }
 
-  /** To the whole group. False when this user may send none of them a signal. */
+  /** Signals the whole group. Returns false if this user may signal none of its processes. */
   #signal(signal: NodeJS.Signals): boolean {
     const group = this.#group
-    if (group === undefined) return true // it is about to be spawned, or could not be, and `start` is about to say so
+    if (group === undefined) return true // not spawned yet, or the spawn failed and `start` will throw
     assert(group > 1, 'a group of its own, never all processes')
     try {
       process.kill(-group, signal)
       return true
     } catch (error) {
-      return (error as NodeJS.ErrnoException).code !== 'EPERM' // else nobody is left in the group
+      return (error as NodeJS.ErrnoException).code !== 'EPERM' // any other error means that the group is empty
     }
   }
 
@@ -168,19 +168,19 @@ export class ProcessUnit implements Unit {
     try {
       await this.#host.ended(group)
     } catch {
-      // A disk that fails just now leaves a file behind, and keeps no task from being over.
+      // A disk error may leave a file behind, but must not keep the task from ending.
     }
-    // A process that left the group and hides from us may still hold the pipes.
+    // A process that left the group and dropped its mark may still hold the pipes.
     await Promise.race([pumped, sleep(settleMs, undefined, { ref: false })])
     stdout?.destroy()
     stderr?.destroy()
     await pumped
-    await this.#log.close().catch(() => undefined) // a disk that fails just now costs lines, never the task
+    await this.#log.close().catch(() => undefined) // a disk error may lose lines, but must not fail the task
     this.#host.closed()
     this.#end(this.#endOf(exit))
   }
 
-  /** The rest of the group follows its leader: at once if that ended by itself, within the grace if it was asked to stop. */
+  /** Ends the rest of the group after its leader has exited: at once, or within the grace period if a stop was requested. */
   async #emptyGroup(group: number): Promise<void> {
     if (this.#stop === undefined) this.#signal('SIGKILL')
     const isForced = (): boolean => this.#forced || this.#stop === undefined
@@ -193,7 +193,7 @@ export class ProcessUnit implements Unit {
     }
   }
 
-  /** Reads no further than it has written: a task that floods its output waits on its own pipe. */
+  /** Copies output to the log with backpressure, so a task that floods its output blocks on its own pipe. */
   async #pump(source: Readable | null, stream: UnitLogLine['stream']): Promise<void> {
     if (source === null) return
     const splitter = new LineSplitter()
@@ -210,7 +210,7 @@ export class ProcessUnit implements Unit {
         windowBytes = 0
       }
     } catch {
-      // The pipe was destroyed under us when the task was over: what was read is kept.
+      // The pipe was destroyed when the task ended. Keep what was read.
     }
     await this.#log.append(stream, splitter.end())
   }
@@ -232,6 +232,6 @@ export class ProcessUnit implements Unit {
 
 function refusal(): Deferred<never> {
   const made = deferred<never>()
-  made.promise.catch(() => undefined) // perhaps nobody waits
+  made.promise.catch(() => undefined) // there may be no caller waiting
   return made
 }

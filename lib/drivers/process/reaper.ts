@@ -1,19 +1,19 @@
 /**
- * Where process 1 is no init. What a task leaves behind becomes a child of process 1, and stays a zombie until that waits for it. In a
- * container process 1 is often the peer itself (or npm), and Node waits only for what it spawned. There each task runs under a small helper
- * that adopts its descendants (PR_SET_CHILD_SUBREAPER, prctl(2)) and waits for them. Perl is part of every Debian and Ubuntu; without it the
- * container needs an init (`docker run --init`).
+ * Reaps orphans when process 1 is not an init. A task's orphans become children of process 1, and stay zombies until it waits for
+ * them. In a container process 1 is often the peer or npm, and Node waits only for the processes it spawned. Each task then runs
+ * under a small Perl helper that adopts and reaps its descendants (PR_SET_CHILD_SUBREAPER, prctl(2)). Every Debian and Ubuntu has
+ * Perl. Without Perl the container needs an init (`docker run --init`).
  */
 import { accessSync, constants, readlinkSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-/** Number of prctl(2), by `process.arch`. */
+/** The system call number of prctl(2), by `process.arch`. */
 const prctlNumbers: Readonly<Record<string, number>> = { x64: 157, arm64: 167, arm: 172, ia32: 172, ppc64: 171, s390x: 172 }
 
 /**
- * Arguments: the number of prctl, the variables that mark the task as NAME=VALUE (its own environment must not show them, or it would be
- * killed as a leftover of its task), the file, and the task's argument list. It writes `started PID` or `failed ERRNO TEXT`, then
- * `ended STATUS` to file descriptor 3, and ends when no descendant is left.
+ * Arguments: the prctl number, the task's mark as NAME=VALUE, the file, and the task's argument list. The mark must not be in the
+ * helper's own environment, or the helper would be killed as a leftover. The helper writes `started PID` or `failed ERRNO TEXT`,
+ * then `ended STATUS`, to file descriptor 3. It exits when no descendant is left.
  */
 const script = `
 use POSIX ();
@@ -47,7 +47,10 @@ export interface ReapedCommand {
   readonly args: readonly string[]
 }
 
-/** Undefined where it is not needed, or there is no Perl. @param mark NAME=VALUE, to be set for the task alone */
+/**
+ * Wraps a command in the helper. Returns undefined if no helper is needed or Perl is missing.
+ * @param mark NAME=VALUE, set only in the task's environment.
+ */
 export function underReaper(
   { file, name, args }: { readonly file: string; readonly name: string; readonly args: readonly string[] },
   mark: string,
@@ -68,14 +71,14 @@ function reaper(): typeof found {
   return found
 }
 
-/** Node is none, whether it is this process or one that started it. */
+/** Assumes that process 1 is an init unless it is Node. */
 function isProcessOneAnInit(): boolean {
   if (process.platform !== 'linux') return true
   if (process.pid === 1) return false
   try {
     return readlinkSync('/proc/1/exe') !== readlinkSync('/proc/self/exe')
   } catch {
-    return true // another user's: the machine's own
+    return true // process 1 belongs to another user, so assume the machine's init
   }
 }
 
@@ -88,7 +91,7 @@ function findPerl(): string | undefined {
         accessSync(path, constants.X_OK)
         return true
       } catch {
-        return false // the next one
+        return false // try the next directory
       }
     })
 }

@@ -1,4 +1,4 @@
-/** What a system says when it cannot start a program is one word. This adds what was wrong, and what to do. */
+/** Turns the bare error code of a failed spawn into a message with the cause and the remedy. */
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { type ReadyCommand, tooLongFor } from './command.js'
 
@@ -46,7 +46,7 @@ function wordsFor(
   }
 }
 
-/** Of a script whose first line is `#!PATH …`. */
+/** The interpreter in a script's `#!PATH …` line. */
 function interpreterOf(file: string): string | undefined {
   try {
     const [handle, start] = [openSync(file, 'r'), Buffer.alloc(256)]
@@ -57,6 +57,6 @@ function interpreterOf(file: string): string | undefined {
     }
     return /^#!\s*(\S+)/.exec(start.toString('latin1'))?.[1]
   } catch {
-    return undefined // it may be run, and not read
+    return undefined // the file may be executable but not readable
   }
 }

@@ -1,4 +1,4 @@
-/** A task's secrets and configs as files: memory that is no disk where there is such, in a directory nobody else may enter, for as long as it runs. */
+/** Keeps a task's secrets and configs as files in a private directory while the task runs, on tmpfs if available. */
 import { accessSync, constants, lstatSync, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,16 +7,16 @@ import { messageOf } from '../../base/errors.js'
 import type { Assigned } from '../driver.js'
 import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
 
-/** Where Linux has files that are no disk's. */
+/** The standard tmpfs mount on Linux. */
 export const sharedMemory = '/dev/shm'
 /** `f_type` of Linux's tmpfs (statfs(2)). */
 const tmpfsType = 0x01021994
-/** A mark is read from a file: as part of a path it must not lead anywhere else. */
+/** Marks are read from files and used in paths, so they are validated against path traversal. */
 const markForm = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 
 const sharedPrefix = 'skein-'
 
-/** What is laid out for a task, by target; targets of configs may have folders. */
+/** A task's files, by target. The targets of configs may include directories. */
 export type Layout = Pick<Assigned, 'secrets' | 'configs'>
 
 /** The files of one start of a driver, all under one directory, so that one removal is enough. */
@@ -27,9 +27,9 @@ export class TaskFiles {
   #made = false
 
   /**
-   * @param mark Unique for this start
-   * @param dir The driver's own directory, for machines without tmpfs; without either the system's for temporary files is taken
-   * @param memory Where a tmpfs is looked for
+   * @param mark Unique for this start.
+   * @param dir The driver's directory, used if there is no tmpfs. Without either, the system's temporary directory is used.
+   * @param memory Where to look for a tmpfs.
    */
   constructor(mark: string, dir: string | undefined, memory = sharedMemory) {
     const own = isTmpfs(memory) ? undefined : dir
@@ -37,24 +37,27 @@ export class TaskFiles {
     this.root = own === undefined ? inShared(mark, memory) : inOwn(mark, own)
   }
 
-  /** Where the secrets of a task will be, or its configs. */
+  /** The directory for a task's secrets or configs. */
   dirOf(task: string, kind: keyof Layout): string {
     return join(this.#dirOf(task), kind)
   }
 
   /**
-   * Makes the directory before anybody can read its name: from then on nobody else can take that place.
-   * Best effort: a task without files needs none, and `write` says what is wrong.
+   * Creates the directory before its name becomes visible, so that no other user can create it first. Best effort: a task without
+   * files needs no directory, and `write` reports the error.
    */
   claim(): void {
     try {
       this.#make()
     } catch {
-      // Tried again with the first files.
+      // `write` tries again.
     }
   }
 
-  /** In one turn: between the last look at whether the task is still wanted and its start nothing may come. @throws what the disk says */
+  /**
+   * Writes a task's files. Synchronous, so that no stop can come between the last abort check and the spawn.
+   * @throws the file system's error
+   */
   write(task: string, { secrets, configs }: Layout): void {
     this.#make()
     rmSync(this.#dirOf(task), { recursive: true, force: true })
@@ -67,7 +70,7 @@ export class TaskFiles {
     }
   }
 
-  /** Best effort: what stays is removed with all the rest when the driver ends. */
+  /** Best effort: `close` removes anything that remains. */
   async remove(task: string): Promise<void> {
     if (this.#made) await rm(this.#dirOf(task), { recursive: true, force: true }).catch(() => {})
   }
@@ -109,7 +112,10 @@ function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: nu
   }
 }
 
-/** Its name can be seen while it is there, so that somebody else might make it anew when it was removed: then it is not used. Says whether it was made now. */
+/**
+ * Creates a private directory and returns whether it is new. Refuses an existing directory that is not ours: another user may
+ * have seen the name and recreated the directory after a removal.
+ */
 function makePrivate(dir: string): boolean {
   try {
     mkdirSync(dir, { mode: 0o700 })
@@ -133,10 +139,10 @@ function isOurs(dir: string): boolean {
   return found?.isDirectory() === true && found.uid === process.getuid?.() && (found.mode & 0o077) === 0
 }
 
-/** For so long the sign of a container's dead peer waits for a start that sees its tasks. */
+/** How long the liveness socket of another container's dead peer is kept for a peer that can kill its tasks. */
 const awaitedMs = 86_400_000
 
-/** Removes what an earlier start left where all peers look, that could not do so itself: all of it, or for a day only what lies there for tasks. */
+/** Removes a dead peer's files from the shared directory. With `tasks`, its liveness socket stays for `awaitedMs`. */
 export async function removeSharedFiles(mark: string, what: 'all' | 'tasks' = 'all'): Promise<void> {
   if (!markForm.test(mark)) return
   const dir = inShared(mark)
@@ -146,26 +152,26 @@ export async function removeSharedFiles(mark: string, what: 'all' | 'tasks' = 'a
     for (const task of tasks) await rm(join(dir, task), { recursive: true, force: true })
     if (what === 'all' || (await foundForMs(dir)) > awaitedMs) await rm(dir, { recursive: true, force: true })
   } catch {
-    // Another start may be at it too, or it is another user's, who alone can remove it.
+    // Another peer may be removing the same files, or they belong to another user.
   }
 }
 
-/** Since this was first asked. */
+/** Milliseconds since the first call for this directory, by any process. */
 async function foundForMs(dir: string): Promise<number> {
   const file = join(dir, '.found')
-  await writeFile(file, '', { flag: 'wx' }).catch(() => {}) // there already
+  await writeFile(file, '', { flag: 'wx' }).catch(() => {}) // the file already exists
   return Date.now() - (await stat(file)).mtimeMs
 }
 
 export interface Forsaken {
   readonly mark: string
-  /** Whether its tasks, if some are left, are among the processes that this one sees. */
+  /** Whether the dead peer ran in this pid namespace, so that its remaining tasks are visible here. */
   readonly isSeenHere: boolean
 }
 
 /**
- * This user's peers that died together with their guardians, as far as they left files where all look. Memory may outlive them,
- * as a pod's does its containers, and a peer without a directory has no next start that knows of it.
+ * Finds this user's peers that died together with their guardians and left files in the shared directory. Other peers must clean
+ * up for them: a pod's tmpfs outlives its containers, and a peer without a data directory has no next start.
  */
 export async function forsaken(memory = sharedMemory): Promise<Forsaken[]> {
   const found: Forsaken[] = []
@@ -184,7 +190,7 @@ export async function removeOwnFiles(mark: string, dir: string): Promise<void> {
   if (markForm.test(mark)) await rm(inOwn(mark, dir), { recursive: true, force: true })
 }
 
-/** Where every peer's next start finds what one left. */
+/** The directory that every starting peer searches for the files of dead peers. */
 function sharedDir(memory: string): string {
   return isTmpfs(memory) ? memory : tmpdir()
 }
@@ -197,12 +203,12 @@ function inOwn(mark: string, dir: string): string {
   return join(dir, `secrets-${mark}`)
 }
 
-/** True when files there are in memory, and this user may make some. */
+/** Whether `dir` is a tmpfs that this user may write to. */
 export function isTmpfs(dir: string): boolean {
   try {
     accessSync(dir, constants.W_OK | constants.X_OK)
     return statfsSync(dir).type === tmpfsType
   } catch {
-    return false // no such directory here, or not for us
+    return false // the directory is missing or not writable
   }
 }

@@ -1,4 +1,4 @@
-/** The first process of a task: started by us, or under a helper that waits for what the task leaves behind. */
+/** Starts a task's first process, directly or under the reaper helper. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync } from 'node:fs'
@@ -11,13 +11,13 @@ import type { OutputPipe } from './output-pipes.js'
 import { exitStatusOf } from './proc-table.js'
 import { underReaper } from './reaper.js'
 
-/** Of a wait status: wait(2). */
+/** The bits of a wait status that hold the signal number: wait(2). */
 const signalBits = 0x7f
 
 /** How a process ended. */
 export interface Exit {
   readonly code: number
-  /** The number of the signal that ended it; 0: none did. */
+  /** The number of the signal that ended the process, or 0. */
   readonly signal: number
 }
 
@@ -33,13 +33,13 @@ export interface TaskStart {
   readonly env: Readonly<Record<string, string>>
   /** The variable by which leftovers of the task are found. */
   readonly markVariable: string
-  /** For stdout and stderr; undefined: sockets. */
+  /** The FIFOs for stdout and stderr. Sockets are used if undefined. */
   readonly pipes: readonly [OutputPipe, OutputPipe] | undefined
-  /** Told in the same turn in which the group is known. */
+  /** Called synchronously as soon as the group id is known. */
   readonly spawned: (group: number) => void
 }
 
-/** @throws what the system says, with its `code` */
+/** @throws the system's error, with its `code` */
 export async function startProcess(start: TaskStart): Promise<TaskProcess> {
   const { command, env, markVariable, pipes } = start
   const { [markVariable]: mark = '', ...unmarked } = env
@@ -50,12 +50,12 @@ export async function startProcess(start: TaskStart): Promise<TaskProcess> {
       ...(reaped === undefined && { argv0: command.name }),
       cwd: command.workingDir,
       env: reaped === undefined ? env : unmarked,
-      detached: true, // a session and process group of its own: a terminal's Ctrl-C is not for it
+      detached: true, // its own session and process group, out of reach of the terminal's Ctrl-C
       stdio: ['ignore', ...outputs, ...(reaped === undefined ? [] : (['pipe'] as const))],
     })
     const { started, exited } = reaped === undefined ? followChild(child, start) : followReaper(child, start)
     await started
-    // Whatever comes later (a signal that could not be sent) must not end the host.
+    // A later error, such as a signal that could not be sent, must not crash the host.
     child.on('error', () => {})
     return { stdout: pipes?.[0].source ?? child.stdout, stderr: pipes?.[1].source ?? child.stderr, exited }
   } catch (error) {
@@ -72,11 +72,11 @@ interface Followed {
 }
 
 /**
- * Node names no real-time signal, and reports a process that one ended as finished with code 0. The kernel closes the files of a process
- * before it reports its end, so the end of a pipe is the moment to look at what it says of the process itself.
+ * Node reports exit code 0 for a process killed by a real-time signal. The kernel closes a process's files before it reports the
+ * exit, so the true status is read from /proc when an output pipe closes.
  */
 function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Followed {
-  // Nothing may come between the spawn and the report: from there on a dead peer takes the group along.
+  // Register the group right after the spawn, so that the guardian kills it if the peer dies.
   if (child.pid !== undefined) spawned(child.pid)
   const exited = deferred<Exit>()
   let unnamed = 0
@@ -90,7 +90,7 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
   return { started: once(child, 'spawn'), exited: exited.promise }
 }
 
-/** What the helper says is described with it. */
+/** Reads the helper's reports. `reaper.ts` describes their format. */
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
   const [started, exited] = [deferred(), deferred<Exit>()]
   const hear = (line: string): void => {
@@ -102,7 +102,7 @@ function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
     } else if (verb === 'failed') started.reject(Object.assign(new Error(words.join(' ')), { code: errorName(number) }))
     else if (verb === 'ended') exited.resolve({ code: number >> 8, signal: number & signalBits })
   }
-  const report = child.stdio[3] as Readable | null | undefined // none where the spawn failed
+  const report = child.stdio[3] as Readable | null | undefined // missing if the spawn failed
   if (report) createInterface({ input: report }).on('line', hear)
   child.once('error', (error) => started.reject(error))
   child.once('close', () => {
@@ -116,7 +116,7 @@ function errorName(errno: number): string | undefined {
   return Object.entries(osConstants.errno).find(([, number]) => number === errno)?.[0]
 }
 
-/** As the system's headers name it, or its number. */
+/** The signal's name, such as SIGTERM, or its number if it has no name. */
 export function signalName(signal: number): string {
   const [name] = Object.entries(osConstants.signals).find(([, number]) => number === signal) ?? []
   return name ?? `real-time signal ${signal}`

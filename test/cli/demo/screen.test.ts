@@ -8,7 +8,7 @@ function place(name: string, life: Place['life'] = { state: 'running', pid: 1234
   return { name, role: name.startsWith('m') ? 'manager' : 'worker', life }
 }
 
-/** Only what the picture reads; the rest of a node and a task has no place on the screen. */
+/** These fakes have only the fields that the screen reads. */
 function node(name: string, leader = false): Node {
   return { name, leader, raft: leader ? 'leader' : 'voter', tasks: 1 } as Node
 }
@@ -74,7 +74,7 @@ t.test('tasks for which there is no room are counted, and the last events stay',
   t.match(lines.at(-3), /event 19$/)
 })
 
-t.test('who is not there yet is starting, who was killed is dead, and neither has a role in raft', async (t) => {
+t.test('a new peer shows as starting and a killed peer as dead, both without a Raft role', async (t) => {
   const places = [place('m1', { state: 'dead' }), place('m2', { state: 'starting' })]
   const lines = drawPicture(picture({ places, tasks: [], status: undefined }))
   t.equal(lines[0], 'skein demo · founding a cluster · 2 managers, 0 workers')

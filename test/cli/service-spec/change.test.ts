@@ -8,7 +8,7 @@ import type { ServiceSpec } from '../../../lib/model/service.js'
 
 const surroundings = { cwd: '/here', env: { SHELL_VAR: 'shell' }, fileEnv: {} }
 
-/** What an update by these flags changes. */
+/** The changes that these update flags produce. */
 function changesOf(flags: readonly string[]): ReturnType<typeof changesFrom> {
   const command = addChangeOptions(new Command().exitOverride(), surroundings)
   command.parse(flags, { from: 'user' })
@@ -32,7 +32,7 @@ const web: ServiceSpec = {
   restart: { delayMs: 500, attemptsMax: 3 },
 }
 
-/** Flags, what they change of `web`, and what is said of it. */
+/** Each case has the flags, the expected spec of `web`, and the expected output. */
 const cases: readonly (readonly [flags: readonly string[], after: (spec: ServiceSpec) => unknown, said: readonly string[]])[] = [
   [[], (spec) => spec, []],
   [['--replicas', '5'], (spec) => ({ ...spec, mode: { replicas: 5 } }), ['~ replicas 3 → 5']],
@@ -134,7 +134,7 @@ t.test('a service on the default network stays there when another is added', (t)
   t.end()
 })
 
-t.test('what is to be taken away and is not there is named', (t) => {
+t.test('removing an item that does not exist is reported', (t) => {
   const changes = changesOf([
     '--env-rm',
     'A',

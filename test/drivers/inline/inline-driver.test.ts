@@ -42,7 +42,7 @@ const commands: DriverCommands = {
 
 testDriver(t, { name: 'inline', make: () => inlineDriver({ functions }), commands, logBytesMax: 512 * 1024 })
 
-t.test('a missing function is refused, naming those there are', async (t) => {
+t.test('a missing function is refused with the list of available functions', async (t) => {
   await t.rejects(inlineDriver({ functions: { b: async () => {}, a: async () => {} } }).prepare(task('c'), never), {
     code: 'ERR_SKEIN_TASK_REJECTED',
     message: 'no function "c"; this node has: a, b',
@@ -70,7 +70,7 @@ t.test('a throw is exit code 1 with its reason, also one before the first await'
   }
 })
 
-t.test('a result that is no exit code is a failure that says so', async (t) => {
+t.test('a result that is not an exit code fails the task with an explanation', async (t) => {
   for (const odd of [1.5, -1, 256, Number.NaN]) {
     const unit = await inlineDriver({ functions: { work: async () => odd } }).prepare(task('work'), never)
     await unit.start(never)
@@ -78,7 +78,7 @@ t.test('a result that is no exit code is a failure that says so', async (t) => {
   }
 })
 
-t.test('a function knows who it is and what it was called with', async (t) => {
+t.test('a function receives its task identity and its arguments', async (t) => {
   let seen: unknown
   const work: InlineFunction = async ({ args, env, task }) => {
     seen = { args, env, task }

@@ -9,7 +9,7 @@ import { assigned } from '../task.js'
 const { dir, commands, secrets } = JSON.parse(process.argv[2] ?? '{}') as {
   dir?: string
   commands: string[][]
-  /** Of every task: target → text. */
+  /** The secrets of every task, by target. */
   secrets?: Record<string, string>
 }
 const driver = processDriver(dir === undefined ? {} : { dir })

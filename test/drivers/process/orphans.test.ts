@@ -12,7 +12,7 @@ import { isRunning } from '../../../lib/drivers/process/proc-table.js'
 
 const host = fileURLToPath(new URL('./host.js', import.meta.url))
 
-/** Two generations, both told; the second would live long after everyone has forgotten it. */
+/** Starts a long-lived child, and prints its own pid and the child's. */
 const family = ['sh', '-c', 'sleep 1000 & echo $$ $!; wait']
 const stubborn = ['sh', '-c', "trap '' TERM INT HUP; echo $$; while :; do sleep 0.05; done"]
 const escapes = [
@@ -75,7 +75,7 @@ for (const moved of ['left where it was', 'moved', 'copied'] as const) {
       const peer = await startHost(t, { dir, commands: [family, escapes] })
       // Stopped, so that the peer cannot start another guardian first.
       process.kill(peer.pid, 'SIGSTOP')
-      // Without its sign no other peer sees to what is left.
+      // Remove the liveness socket, so that no other peer cleans up the leftovers.
       rmSync(join(secretsOf(dir), '.alive'), { force: true })
       process.kill(guardianOf(peer.pid) ?? 0, 'SIGKILL')
       process.kill(peer.pid, 'SIGKILL')
@@ -100,12 +100,12 @@ t.test(
     const tell = ['sh', '-c', 'echo $$; exec sleep 1000']
     const peer = await startHost(t, { dir, commands: [tell, escapes], secrets: { password: 'hunter2' } })
     const secrets = secretsOf(dir)
-    const hadSecrets = existsSync(secrets) // where memory has a directory
+    const hadSecrets = existsSync(secrets) // false on systems without /dev/shm
     for (const where of ['here', 'in a container']) {
       const copy = `${dir}-copied ${where}`
       cpSync(dir, copy, { recursive: true })
       const guard = join(copy, 'guard')
-      // There it has another pid, which here is nobody's or another's.
+      // A pid from another namespace is unused here, or belongs to another process.
       if (where !== 'here') writeFileSync(guard, readFileSync(guard, 'utf8').replace(/.*$/, '7 0 pid:[1]'))
       const driver = processDriver({ dir: copy })
       await driver.recover?.([])
@@ -120,24 +120,28 @@ t.test(
   },
 )
 
-t.test('the mark finds a process the guardian was never told of', { skip: process.platform !== 'linux' }, async (t) => {
-  const guardian = new Guardian('mark-of-this-test')
-  guardian.ensure()
-  const untold = spawn('sleep', ['1000'], {
-    env: { PATH: process.env.PATH, SKEIN_GUARD: 'mark-of-this-test' },
-    detached: true,
-    stdio: 'ignore',
-  })
-  const other = spawn('sleep', ['1000'], {
-    env: { PATH: process.env.PATH, SKEIN_GUARD: 'mark-of-another' },
-    detached: true,
-    stdio: 'ignore',
-  })
-  t.teardown(() => other.kill('SIGKILL'))
-  const [, signal] = await Promise.all([guardian.close(), once(untold, 'exit').then(([, signal]) => signal)])
-  t.equal(signal, 'SIGKILL')
-  t.ok(isRunning(other.pid ?? 0), 'and leaves others alone')
-})
+t.test(
+  'the mark finds a process that was never registered with the guardian',
+  { skip: process.platform !== 'linux' },
+  async (t) => {
+    const guardian = new Guardian('mark-of-this-test')
+    guardian.ensure()
+    const untold = spawn('sleep', ['1000'], {
+      env: { PATH: process.env.PATH, SKEIN_GUARD: 'mark-of-this-test' },
+      detached: true,
+      stdio: 'ignore',
+    })
+    const other = spawn('sleep', ['1000'], {
+      env: { PATH: process.env.PATH, SKEIN_GUARD: 'mark-of-another' },
+      detached: true,
+      stdio: 'ignore',
+    })
+    t.teardown(() => other.kill('SIGKILL'))
+    const [, signal] = await Promise.all([guardian.close(), once(untold, 'exit').then(([, signal]) => signal)])
+    t.equal(signal, 'SIGKILL')
+    t.ok(isRunning(other.pid ?? 0), 'and leaves others alone')
+  },
+)
 
 t.test('a group that was forgotten is not killed', async (t) => {
   const guardian = new Guardian('mark-of-forgetting')
@@ -153,7 +157,7 @@ t.test('a group that was forgotten is not killed', async (t) => {
   t.ok(isRunning(kept.pid ?? 0))
 })
 
-t.test('the replacement of a killed guardian is told of the groups, marked or not', async (t) => {
+t.test('the replacement of a killed guardian receives all groups, marked or not', async (t) => {
   const guardian = new Guardian('mark-of-replacement')
   guardian.ensure()
   const child = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
@@ -168,20 +172,20 @@ t.test('the replacement of a killed guardian is told of the groups, marked or no
   t.equal(signal, 'SIGKILL')
 })
 
-t.test('a guardian keeps no process from ending by itself', async (t) => {
+t.test('a guardian does not keep its host process alive', async (t) => {
   const peer = await startHost(t, { commands: [['sh', '-c', 'echo $$']] })
   const [code] = (await peer.ended) as [number]
   t.equal(code, 0)
 })
 
-/** Where tasks' secrets are in memory, if it has a directory. */
+/** The peer's secrets directory, on systems with /dev/shm. */
 function secretsOf(dir: string): string {
   return `/dev/shm/skein-${readFileSync(join(dir, 'guard'), 'utf8').split('\n')[0]}`
 }
 
 interface Host {
   readonly pid: number
-  /** What its tasks printed of themselves. */
+  /** The pids that the tasks printed. */
   readonly pids: readonly number[]
   readonly ended: Promise<unknown>
 }
@@ -222,7 +226,7 @@ const parentOf = (pid: number): number => Number(statOf(pid)[1])
 const groupOf = (pid: number): number => Number(statOf(pid)[2])
 const sessionOf = (pid: number): number => Number(statOf(pid)[3])
 
-/** The kernel tells nobody but a parent that a process has gone: so look until it has, or the test times out. */
+/** Polls until the condition holds or the test times out. Only a parent is notified when a process exits. */
 async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await sleep(10)
 }

@@ -11,7 +11,7 @@ const never = new AbortController().signal
 const logBytesMax = 64 * 1024
 
 const node = process.execPath
-/** A shell that waits without a child, so that a signal to it alone shows what happens to it alone. */
+/** These commands avoid long-lived children, so that the tests see how the shell itself handles a signal. */
 const commands: DriverCommands = {
   sleep: ['sh', '-c', 'echo ready; while :; do sleep 0.05; done'],
   ignoreStop: ['sh', '-c', "trap '' TERM; echo ready; while :; do sleep 0.05; done"],
@@ -45,7 +45,7 @@ t.test('on disk', (t) => {
   })
 })
 
-t.test('a command that is nowhere is refused in words that say where it was looked for', async (t) => {
+t.test('the error for a missing command says where it was searched for', async (t) => {
   const dir = t.testdir({ 'plain.txt': 'no program', folder: {} })
   const driver = processDriver()
   const refuses = async (spec: Partial<Assigned['spec']>, words: string): Promise<void> => {
@@ -102,7 +102,7 @@ t.test('a task sees its own environment and a small base, nothing else of the pe
   }
 })
 
-t.test('a signal that ends a task is told as 128 + its number, with its name', async (t) => {
+t.test('a signal that ends a task is reported as 128 + its number, with its name', async (t) => {
   const { unit } = await started(t, { command: ['sh', '-c', 'kill -s SEGV $$'] })
   t.same(await unit.wait(), { code: 139, why: 'killed by SIGSEGV' })
 })
@@ -118,7 +118,7 @@ t.test('the stop signal is the one of the spec', async (t) => {
   t.ok((await texts(unit)).includes('got INT'))
 })
 
-t.test('stop reaches the whole group, and who obeys is given the grace even when the first process ends at once', async (t) => {
+t.test('stop signals the whole group, and children get the grace period even if the first process exits at once', async (t) => {
   // The leader dies of SIGTERM at once; its child takes a moment to say goodbye.
   const child = "trap 'sleep 0.3; echo goodbye; exit' TERM; echo ready; while :; do sleep 0.05; done"
   const { unit } = await started(t, { command: ['sh', '-c', 'sh -c "$1" & wait', 'sh', child] })
@@ -143,7 +143,7 @@ t.test('a process that left the group is killed with its task', { skip: process.
   t.notOk(isRunning(escaped))
 })
 
-t.test('what a task leaves on disk goes with remove', async (t) => {
+t.test('remove deletes the files of a task', async (t) => {
   const dir = t.testdir()
   const { unit } = await started(t, { command: ['echo', 'hi'] }, processDriver({ dir }))
   await unit.wait()
@@ -176,7 +176,7 @@ t.test('logs of ended tasks make room for newer ones, also those of an earlier s
   await next.close?.()
 })
 
-t.test('a task that runs again under its id goes on after its old lines', async (t) => {
+t.test('a task that runs again under the same id appends to its old log', async (t) => {
   const dir = t.testdir()
   for (const text of ['before', 'after']) {
     const driver = processDriver({ dir })
@@ -197,13 +197,13 @@ t.test('an id cannot lead out of the directory', async (t) => {
   await driver.close?.()
 })
 
-t.test('what a killed start left running is killed by the next start on the same directory', async (t) => {
+t.test('the next start on the same directory kills the processes that a killed peer left', async (t) => {
   const dir = t.testdir()
   const { unit } = await started(t, { command: ['sh', '-c', 'sleep 1000 & echo $!; wait'] }, processDriver({ dir }))
   const grandchild = Number((await lineOf(unit, '')).text)
   const leader = pidOf(unit)
   t.ok(existsSync(join(dir, 'task-web.3.1/process.json')))
-  // Another driver on the directory is what a restarted peer makes.
+  // A second driver on the same directory simulates a restarted peer.
   const next = processDriver({ dir })
   t.equal((await next.recover?.([]))?.size, 0)
   await unit.wait()
@@ -242,7 +242,7 @@ t.test('a task whose log cannot be written runs all the same', async (t) => {
   const driver = processDriver({ dir })
   const unit = await driver.prepare(task({ command: ['sh', '-c', 'echo lost; exit 3'] }), never)
   t.teardown(() => driver.close?.())
-  // In the way of the log file.
+  // A directory at this path prevents creating the log file.
   mkdirSync(join(dir, 'task-web.3.1', '1.log'))
   await unit.start(never)
   t.equal((await unit.wait()).code, 3)
@@ -354,7 +354,7 @@ t.test('a task can open its output by path', onLinux, async (t) => {
   )
 })
 
-t.test('so can each of many that start at once', onLinux, async (t) => {
+t.test('many tasks that start at once can each open their output by path', onLinux, async (t) => {
   const driver = processDriver()
   t.teardown(() => driver.close?.())
   const ids = Array.from({ length: 40 }, (_, index) => `web.${index}.1`)
@@ -375,7 +375,7 @@ t.test('no byte is lost of what a task writes right before it ends', async (t) =
   }
 })
 
-t.test('a real-time signal that ends a task is told as any other signal', onLinux, async (t) => {
+t.test('a real-time signal that ends a task is reported like any other signal', onLinux, async (t) => {
   for (let round = 0; round < 5; round++) {
     const { unit } = await started(t, { command: ['sh', '-c', 'echo last words; kill -34 $$'] })
     t.same(await unit.wait(), { code: 162, why: 'killed by real-time signal 34' })
@@ -383,7 +383,7 @@ t.test('a real-time signal that ends a task is told as any other signal', onLinu
   }
 })
 
-t.test('a group of nobody is not alive', async (t) => {
+t.test('an empty process group is not alive', async (t) => {
   t.equal(await new GroupWatch(2 ** 22 + 1).isAlive(), false)
 })
 
@@ -423,7 +423,7 @@ function pidOf(unit: Unit): number {
   throw new Error('a started process unit has a pid')
 }
 
-t.test('a task that belongs to another user by now is not said to be stopped, and can be once it may', async (t) => {
+t.test('a task that switched to another user is not reported as stopped, and can be stopped once permitted', async (t) => {
   const { unit } = await started(t, { command: commands.ignoreStop })
   await lineOf(unit, 'ready')
   const { kill } = process

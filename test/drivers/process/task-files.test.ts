@@ -37,7 +37,7 @@ const host = fileURLToPath(new URL('./host.js', import.meta.url))
 const never = new AbortController().signal
 const isLinux = process.platform === 'linux'
 const needsLinux = { skip: isLinux ? false : 'finds processes in /proc' }
-/** Prints where its secrets are, and stays. */
+/** Prints its secrets directory and keeps running. */
 const waiting = ['sh', '-c', 'echo "$SKEIN_SECRETS"; exec sleep 1000']
 
 const none: ReadonlyMap<string, Uint8Array> = new Map()
@@ -160,7 +160,7 @@ t.test(
     const own = t.testdir()
     const { child, ended, dir } = await startHost(t, own)
     child.kill('SIGSTOP')
-    // Without its sign nobody else sees to them.
+    // Remove the liveness socket, so that no other peer cleans up the files.
     rmSync(join(rootOf(dir), '.alive'), { force: true })
     process.kill(guardianOf(child.pid ?? 0), 'SIGKILL')
     child.kill('SIGKILL')
@@ -181,13 +181,13 @@ t.test(
     process.kill(guardianOf(dead.child.pid ?? 0), 'SIGKILL')
     dead.child.kill('SIGKILL')
     await dead.ended
-    // One that hangs is alive all the same.
+    // A hung peer still counts as alive.
     living.child.kill('SIGSTOP')
     const unknown = join(sharedMemory, 'skein-b9b8a7c6-0000-4000-8000-000000000004')
     mkdirSync(unknown, { mode: 0o700 })
     t.teardown(() => rmSync(unknown, { recursive: true }))
     await opened(t).recover?.([])
-    // Perhaps a peer of another test began with it, and is not through.
+    // A peer of another test may still be in the middle of the same cleanup.
     await until(() => !existsSync(rootOf(dead.dir)))
     t.same(await tasksOf(dead.dir), [])
     t.equal((await tasksOf(living.dir)).length, 1)
@@ -221,7 +221,7 @@ t.test(
   },
 )
 
-t.test('what is left of another container’s dead peer goes when no start has seen its tasks for a day', async (t) => {
+t.test('the files of a dead peer in another container are removed after a day', async (t) => {
   const mark = 'b9b8a7c6-0000-4000-8000-000000000006'
   const { root } = new TaskFiles(mark, undefined)
   mkdirSync(join(root, 'web.1.1'), { recursive: true, mode: 0o700 })
@@ -249,7 +249,7 @@ t.test(
       chmodSync(root, 0o700)
       rmSync(root, { recursive: true })
     })
-    // Root may remove everything: then this is a start of somebody else.
+    // Root may remove anything, so under root the test switches to another user.
     const own = process.getuid?.() ?? 0
     const user = own === 0 ? 65534 : own
     for (const path of [dir, join(dir, 'guard')]) chownSync(path, user, -1)
@@ -260,7 +260,7 @@ t.test(
   },
 )
 
-t.test('without tmpfs they lie in the driver’s own directory, and the next start finds them there', async (t) => {
+t.test('without tmpfs the files are in the directory of the driver, where the next start finds them', async (t) => {
   const dir = t.testdir()
   const mark = 'b9b8a7c6-0000-4000-8000-000000000003'
   const files = new TaskFiles(mark, dir, join(dir, 'no-such-directory'))
@@ -275,7 +275,7 @@ t.test('without tmpfs they lie in the driver’s own directory, and the next sta
   t.equal(dirname(new TaskFiles(mark, undefined, dir).root), tmpdir(), 'one without a directory takes the system’s')
 })
 
-t.test('without tmpfs any peer finds what one without a directory left when it died', async (t) => {
+t.test('without tmpfs any peer finds the files of a dead peer that had no directory', async (t) => {
   const nowhere = join(t.testdir(), 'no-such-directory')
   const mark = 'b9b8a7c6-0000-4000-8000-000000000005'
   const files = new TaskFiles(mark, undefined, nowhere)
@@ -289,7 +289,7 @@ t.test('without tmpfs any peer finds what one without a directory left when it d
   t.same(await found(), [{ mark, isSeenHere: true }])
 })
 
-t.test('where the path of a sign is too long, nobody is taken for dead', async (t) => {
+t.test('no peer is considered dead if the path of its liveness socket is too long', async (t) => {
   const dir = join(t.testdir(), 'x'.repeat(100))
   mkdirSync(dir)
   const sign = new LifeSign()
@@ -314,7 +314,7 @@ t.test('a directory that others may enter, or that is no directory, is not used 
   rmSync(files.root)
 })
 
-t.test('a task’s name leads nowhere else, and a mark that is none removes nothing', async (t) => {
+t.test('a task id cannot escape the directory, and an invalid mark removes nothing', async (t) => {
   const dir = t.testdir({ kept: 'x' })
   const files = new TaskFiles('b9b8a7c6-0000-4000-8000-000000000001', dir)
   for (const name of ['..', '.', '../../x', 'a/b']) t.equal(dirname(dirname(files.dirOf(name, 'configs'))), files.root, name)
@@ -357,7 +357,7 @@ t.test('secrets and configs of a task lie in directories of their own, and end w
   await unit.stop(1_000)
 })
 
-/** Of all tasks' files: two above those of a kind. */
+/** The root of all task files, two levels above a task's secrets or configs. */
 function rootOf(dir: string): string {
   return dirname(dirname(dir))
 }
@@ -389,7 +389,7 @@ function guardianOf(peer: number): number {
   throw new Error(`no guardian of ${peer}`)
 }
 
-/** Polls: what ends a directory here is another process. */
+/** Polls, because another process removes the directory. */
 async function until(holds: () => boolean): Promise<void> {
   const endMs = performance.now() + 20_000
   while (!holds()) {
