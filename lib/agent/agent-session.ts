@@ -30,7 +30,7 @@ export async function openSession(parts: SessionParts, hello: SessionHello, sign
   const sent = momentOf(clock)
   const opened = await within(clock, openTimeoutMs, api.open(node, hello), signal, 'session open')
   // A majority committed the registration after it was sent, so this manager was still the leader at that time.
-  worker.heard(sent, 0)
+  worker.confirmContact(sent, 0)
   return opened
 }
 
@@ -64,7 +64,7 @@ async function beat(
     const timeoutMs = Math.max(beatTimeoutLeastMs, 2 * periodMs)
     const sent = momentOf(clock)
     const answer = await within(clock, timeoutMs, api.beat(node, session), signal, 'heartbeat')
-    if (answer.ledAgoMs !== undefined) worker.heard(sent, answer.ledAgoMs)
+    if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
     periodMs = answer.heartbeatMs
   }
 }

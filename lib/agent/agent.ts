@@ -67,7 +67,7 @@ const waitMaxMs = 30_000
 /** Redirections followed without a wait: two managers that name each other must not be asked in a tight loop. */
 const redirectsMax = 3
 /** How long a stopping agent waits for the answer to its leave request, and again for the answer to its final reports. */
-const farewellMs = 1_000
+const leaveTimeoutMs = 1_000
 /** Time limit for closing a driver, so that a hung driver cannot block shutdown. */
 const driverCloseMs = 15_000
 const removedReason = 'the node was removed from the cluster'
@@ -186,17 +186,17 @@ export class Agent implements AsyncDisposable {
     const { clock } = this.#options
     this.announceStop()
     // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
-    let heard = await this.#farewell(unheard)
+    let left = await this.#sendLeave(unheard)
     await this.#worker.shutFence(stoppedMessage)
     // A session may have opened since the first attempt.
-    heard ??= await this.#farewell(unheard)
+    left ??= await this.#sendLeave(unheard)
     // The leader replaces a self-fencing task as soon as it knows that the task has ended. Only this node can report that.
-    if (heard !== undefined && this.#worker.hasFenced) await this.#lastWords(heard, unheard)
+    if (left !== undefined && this.#worker.hasFenced) await this.#reportFinalStates(left, unheard)
     this.#stopping.abort()
     await this.#ended
     if (drain === 'leave-tasks') await this.#worker.leave(stoppedMessage)
     else await this.#worker.halt(stoppedMessage)
-    if (heard !== undefined) await this.#lastWords(heard, unheard)
+    if (left !== undefined) await this.#reportFinalStates(left, unheard)
     for (const driver of this.#registry.all()) {
       try {
         await within(clock, driverCloseMs, Promise.resolve(driver.close?.()), undefined, 'close')
@@ -211,7 +211,7 @@ export class Agent implements AsyncDisposable {
    * Sends the leave request, so that the leader replaces the tasks without waiting for missed heartbeats. Resolves with the
    * session if the request was delivered, or still may be.
    */
-  async #farewell(unheard: AbortSignal): Promise<OpenSession | undefined> {
+  async #sendLeave(unheard: AbortSignal): Promise<OpenSession | undefined> {
     const session = this.#session
     if (session === undefined || unheard.aborted) return undefined
     const { node, clock } = this.#options
@@ -219,24 +219,24 @@ export class Agent implements AsyncDisposable {
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true
-      await within(clock, farewellMs, session.api.leave(node, session.id), signal, 'leave')
+      await within(clock, leaveTimeoutMs, session.api.leave(node, session.id), signal, 'leave')
       return session
     } catch (error) {
-      this.#logger.info({ node, why: messageOf(error) }, 'left without a goodbye')
+      this.#logger.info({ node, why: messageOf(error) }, 'could not send the leave request')
       // A request that timed out may still arrive.
       return isSkeinError(error, 'ERR_SKEIN_TIMEOUT') ? session : undefined
     }
   }
 
   /** Reports how the tasks ended. Otherwise the cluster would list them as running until this node returns. */
-  async #lastWords({ id, api }: OpenSession, unheard: AbortSignal): Promise<void> {
+  async #reportFinalStates({ id, api }: OpenSession, unheard: AbortSignal): Promise<void> {
     const { node, clock } = this.#options
     const over = new AbortController()
     try {
       const told = this.#reporter.finish((reports) => api.report(node, id, reports), over.signal)
-      await within(clock, farewellMs, told, unheard, 'report')
+      await within(clock, leaveTimeoutMs, told, unheard, 'report')
     } catch (error) {
-      this.#logger.info({ node, why: messageOf(error) }, 'left without a word on how its tasks ended')
+      this.#logger.info({ node, why: messageOf(error) }, 'could not report final task states before leaving')
     } finally {
       over.abort()
     }

@@ -61,7 +61,7 @@ export class Fence {
    * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before answering.
    * Overdue tasks are stopped first: an answer from before a machine slept proves nothing about the time since.
    */
-  heard(sent: Moment, ledAgoMs: number): void {
+  confirmContact(sent: Moment, ledAgoMs: number): void {
     this.look()
     const contact = earlierBy(ledAgoMs, sent)
     if (this.#contact === undefined || contact.nowMs > this.#contact.nowMs) this.#contact = contact

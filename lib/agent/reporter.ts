@@ -21,13 +21,13 @@ export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly
  */
 export class Reporter {
   /** Receives every update and removal, for the gossip rows. */
-  readonly #told: ReportSink | undefined
+  readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
   readonly #due = new Set<string>()
   #changed: Deferred<void> = deferred()
 
-  constructor(told?: ReportSink) {
-    this.#told = told
+  constructor(sink?: ReportSink) {
+    this.#sink = sink
   }
 
   /** Queues a report. Returns false and drops the report if its state is no later than the previous state. */
@@ -36,7 +36,7 @@ export class Reporter {
     if (last !== undefined && !canAdvance(last.state, report.state)) return false
     this.#latest.set(report.id, report)
     this.#due.add(report.id)
-    this.#told?.set(report)
+    this.#sink?.set(report)
     this.#wake()
     return true
   }
@@ -45,7 +45,7 @@ export class Reporter {
   forget(id: string): void {
     this.#latest.delete(id)
     this.#due.delete(id)
-    this.#told?.delete(id)
+    this.#sink?.delete(id)
     this.#wake()
   }
 

@@ -303,13 +303,13 @@ export class TaskRunner {
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaving.abort()
-    const ownWish = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
-    if (ownWish !== undefined && stuck !== undefined) {
-      return this.#observed({ state: 'shutdown', message: `${ownWish}; the task ${stuck}` })
+    const localReason = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
+    if (localReason !== undefined && stuck !== undefined) {
+      return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })
     }
     if (stuck !== undefined) return this.#learned({ type: 'stopped', why: stuck })
     const end = stopped.type === 'gone' ? stopped.end : { why: 'stopped before it started' }
-    return this.#learned({ type: 'stopped', ...end, ...(ownWish !== undefined && { why: ownWish }) })
+    return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { why: localReason }) })
   }
 
   async #learned(outcome: Outcome | undefined): Promise<void> {

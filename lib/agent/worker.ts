@@ -94,8 +94,8 @@ export class Worker {
   }
 
   /** Records contact with the leader. See `Fence.confirmContact`. */
-  heard(sent: Moment, ledAgoMs: number): void {
-    this.#fence.heard(sent, ledAgoMs)
+  confirmContact(sent: Moment, ledAgoMs: number): void {
+    this.#fence.confirmContact(sent, ledAgoMs)
   }
 
   /**
@@ -382,14 +382,14 @@ export class Worker {
 function newReport({ id, ended }: AssignedTask, hasForgotten = false): TaskReport {
   if (ended === undefined && hasForgotten) return { id, state: 'failed', message: restartedMessage }
   if (ended === undefined) return { id, state: 'assigned', message: 'assigned' }
-  return { id, state: sayable(ended), message: 'ended before' }
+  return { id, state: reportableState(ended), message: 'ended before' }
 }
 
 /**
  * Maps states that only managers may set, such as `orphaned`, to `shutdown`. A manager would refuse a worker's whole message for
  * one such state.
  */
-function sayable(state: TaskState): TaskState {
+function reportableState(state: TaskState): TaskState {
   return reportable.has(state) ? state : 'shutdown'
 }
 
@@ -410,7 +410,7 @@ function mayRun({ state }: TaskReport): boolean {
  * because it may have crashed the peer.
  */
 function afterRestart({ task, report }: TaskRow, isRecovered: boolean): TaskReport {
-  if (!reportable.has(report.state)) return { ...report, state: sayable(report.state) }
+  if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
   if (!mayRun(report)) return report
   if (isRecovered) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
   return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }

@@ -80,9 +80,9 @@ export class Lines implements View {
     }
     if (state !== 'running') troubled.add(slot)
     // Do not repeat a reason just because the node differs.
-    const news = `${state} ${state === 'running' ? node : why}`
-    if (said.has(news)) return
-    said.add(news)
+    const key = `${state} ${state === 'running' ? node : why}`
+    if (said.has(key)) return
+    said.add(key)
     this.#say(`${name}.${slot} ${slotText(each)}`)
   }
 

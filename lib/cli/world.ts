@@ -23,7 +23,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'nodes'> {
   readonly ended: Promise<unknown>
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
   readonly watch: Cluster['watch']
-  on(event: 'leader', listener: (news: { readonly leader: string | undefined; readonly term: number }) => void): unknown
+  on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
   stop(): Promise<void>
 }
 

@@ -19,17 +19,17 @@ export interface ConfigPlan<Current> {
  */
 export function configPlan<Current extends StackConfig>(
   current: readonly Current[],
-  wished: { readonly name: string; readonly configs: readonly StackConfig[] },
+  desired: { readonly name: string; readonly configs: readonly StackConfig[] },
 ): ConfigPlan<Current> {
   const create: StackConfig[] = []
   const relabel: { current: Current; labels: Readonly<Record<string, string | null>> }[] = []
   const differing: Current[] = []
   const taken: Current[] = []
   const byName = new Map(current.map((config) => [config.name, config]))
-  for (const config of wished.configs) {
+  for (const config of desired.configs) {
     const existing = byName.get(config.name)
     if (existing === undefined) create.push(config)
-    else if (existing.labels[namespaceLabel] !== wished.name) taken.push(existing)
+    else if (existing.labels[namespaceLabel] !== desired.name) taken.push(existing)
     else if (Buffer.compare(existing.data, config.data) !== 0) differing.push(existing)
     else if (!isDeepStrictEqual({ ...existing.labels }, { ...config.labels })) {
       const gone = Object.keys(existing.labels).filter((key) => !Object.hasOwn(config.labels, key))

@@ -13,7 +13,7 @@ import type { Source } from './source.js'
 import type { Variables } from './variables.js'
 
 /** A config that a deploy creates, before its data are read. */
-export interface WishedConfig {
+export interface DesiredConfig {
   /** The name in the cluster: the value of `name`, or `STACK_KEY`. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -24,7 +24,7 @@ export interface WishedConfig {
 
 export interface StackConfigs {
   readonly names: PayloadNames
-  readonly wished: readonly WishedConfig[]
+  readonly desired: readonly DesiredConfig[]
 }
 
 interface Context {
@@ -34,28 +34,28 @@ interface Context {
   readonly variables: Variables
 }
 
-type Origin = Pick<WishedConfig, 'from' | 'at'>
+type Origin = Pick<DesiredConfig, 'from' | 'at'>
 type Place = Pick<Field, 'path' | 'line'>
 
 export function readStackConfigs(root: Source, context: Context, findings: Findings): StackConfigs {
   const names = new Map<string, string>()
-  const wished = new Map<string, WishedConfig>()
+  const desired = new Map<string, DesiredConfig>()
   for (const field of definitionsOf(root, 'configs', findings)) {
     const { name, config } = readConfig(field, context, findings)
     names.set(field.key, name)
     if (config === undefined) continue
-    if (wished.has(name))
+    if (desired.has(name))
       refuse(field, `another config of this file is called ${name} in the cluster; give one another \`name\``, findings)
-    wished.set(name, config)
+    desired.set(name, config)
   }
-  return { names, wished: [...wished.values()] }
+  return { names, desired: [...desired.values()] }
 }
 
 function readConfig(
   field: Field & { readonly key: string },
   context: Context,
   findings: Findings,
-): { readonly name: string; readonly config: WishedConfig | undefined } {
+): { readonly name: string; readonly config: DesiredConfig | undefined } {
   const { stack } = context
   const origins: Origin[] = []
   let labels: Readonly<Record<string, string>> = {}

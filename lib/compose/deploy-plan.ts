@@ -23,7 +23,7 @@ export interface DeployPlan<Current> {
  */
 export function deployPlan<Current extends { readonly name: string; readonly spec: ServiceSpec }>(
   current: readonly Current[],
-  wished: {
+  desired: {
     readonly name: string
     readonly services: readonly ServiceSpec[]
     /** Services in the file whose profiles are not active. They are left unchanged. */
@@ -36,29 +36,29 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
   const unchanged: Current[] = []
   const taken: Current[] = []
   const byName = new Map(current.map((service) => [service.name, service]))
-  for (const given of wished.services) {
+  for (const given of desired.services) {
     const existing = byName.get(given.name)
     const spec = existing === undefined ? given : keepingUnsaid(existing.spec, given)
     if (existing === undefined) create.push(spec)
-    else if (!belongsTo(existing, wished.name)) taken.push(existing)
+    else if (!belongsTo(existing, desired.name)) taken.push(existing)
     else if (isDeepStrictEqual(resolveServiceSpec(existing.spec).resolved, resolveServiceSpec(spec).resolved))
       unchanged.push(existing)
     else update.push({ current: existing, spec })
   }
-  const names = new Set([...wished.services.map(({ name }) => name), ...(wished.leftOut ?? [])])
-  const orphans = current.filter((service) => belongsTo(service, wished.name) && !names.has(service.name))
+  const names = new Set([...desired.services.map(({ name }) => name), ...(desired.leftOut ?? [])])
+  const orphans = current.filter((service) => belongsTo(service, desired.name) && !names.has(service.name))
   return { create, update, unchanged, remove: prune ? orphans : [], taken }
 }
 
 /** The desired spec, with the current replica count if the file gives none, and the current order of unordered lists. */
-function keepingUnsaid(current: ServiceSpec, wished: ServiceSpec): ServiceSpec {
-  const { task, placement, mode = current.mode } = wished
+function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
+  const { task, placement, mode = current.mode } = desired
   const networks = inOrderOf(current.task.networks, task.networks)
   const secrets = inOrderOf(current.task.secrets, task.secrets)
   const configs = inOrderOf(current.task.configs, task.configs)
   const constraints = inOrderOf(current.placement?.constraints, placement?.constraints)
   return {
-    ...wished,
+    ...desired,
     task: { ...task, ...(networks && { networks }), ...(secrets && { secrets }), ...(configs && { configs }) },
     ...(mode && { mode }),
     ...(placement && { placement: { ...placement, ...(constraints && { constraints }) } }),
@@ -66,9 +66,12 @@ function keepingUnsaid(current: ServiceSpec, wished: ServiceSpec): ServiceSpec {
 }
 
 /** Returns `current` if both lists have the same items, because a changed order would replace the tasks. */
-function inOrderOf<Item>(current: readonly Item[] | undefined, wished: readonly Item[] | undefined): readonly Item[] | undefined {
+function inOrderOf<Item>(
+  current: readonly Item[] | undefined,
+  desired: readonly Item[] | undefined,
+): readonly Item[] | undefined {
   const sorted = (items: readonly Item[]): readonly string[] => items.map((item) => JSON.stringify(item)).sort()
-  return current !== undefined && wished !== undefined && isDeepStrictEqual(sorted(current), sorted(wished)) ? current : wished
+  return current !== undefined && desired !== undefined && isDeepStrictEqual(sorted(current), sorted(desired)) ? current : desired
 }
 
 function belongsTo(service: { readonly spec: ServiceSpec }, stack: string): boolean {

@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { SkeinError } from '../base/errors.js'
 import { checkPayload, payloadBytesMax } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
-import { askModel, type WishedConfig } from './configs.js'
+import { askModel, type DesiredConfig } from './configs.js'
 import { type Content, Contents } from './contents.js'
 import { decodeText } from './decode-text.js'
 import type { Environment } from './interpolate.js'
@@ -80,9 +80,9 @@ export async function loadStack(
   const dir = isPipe ? cwd : dirname(resolve(cwd, first))
   const texts: StackText[] = []
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
-  const { services, configs: wished, networks, leftOut, findings, lines } = await readWhole(texts, { stack, dir, env, read })
+  const { services, configs: desired, networks, leftOut, findings, lines } = await readWhole(texts, { stack, dir, env, read })
   const configs: StackConfig[] = []
-  for (const config of wished) configs.push(await readConfig(config, findings, read))
+  for (const config of desired) configs.push(await readConfig(config, findings, read))
   if (findings.problems.length > 0) throw refusal(files, findings.problems, lines)
   const placed = (note: Note): Note => {
     const { file: where, line } = lines.placeOf(note.line)
@@ -123,7 +123,7 @@ async function readContent(path: string, read: ReadFile): Promise<Content> {
   }
 }
 
-async function readConfig({ name, labels, from, at }: WishedConfig, findings: Findings, read: ReadFile): Promise<StackConfig> {
+async function readConfig({ name, labels, from, at }: DesiredConfig, findings: Findings, read: ReadFile): Promise<StackConfig> {
   const data = from.type === 'text' ? Buffer.from(from.text) : await readConfigFile(from.path, { at, findings, read })
   if (data === undefined) return { name, labels, data: new Uint8Array() }
   askModel(at, () => checkPayload('config', data), findings)
@@ -133,7 +133,7 @@ async function readConfig({ name, labels, from, at }: WishedConfig, findings: Fi
 /** Undefined when the file cannot be used; the findings then say why. */
 async function readConfigFile(
   path: string,
-  { at, findings, read }: { readonly at: WishedConfig['at']; readonly findings: Findings; readonly read: ReadFile },
+  { at, findings, read }: { readonly at: DesiredConfig['at']; readonly findings: Findings; readonly read: ReadFile },
 ): Promise<Uint8Array | undefined> {
   try {
     const data = await read(path, payloadBytesMax.config + 1)

@@ -120,7 +120,7 @@ function joined(root: SourceMap, included: SourceMap, at: Field, { findings }: R
       const before = own.find((each) => each.key === entry.key)
       if (before === undefined) added.push(entry)
       else if (!isDeepStrictEqual(plain(before.value), plain(entry.value))) {
-        const why = `${pathTo(key, entry.key)} is another one there than in this file; give one of them another name`
+        const why = `${pathTo(key, entry.key)} is defined differently there and in this file; give one of them another name`
         findings.problems.push({ path: at.path, line: at.line, why })
       }
     }

@@ -1,6 +1,6 @@
 import type { ServiceSpec } from '../model/service.js'
 import { checkSpec } from './check-spec.js'
-import { readStackConfigs, type WishedConfig } from './configs.js'
+import { type DesiredConfig, readStackConfigs } from './configs.js'
 import { Contents } from './contents.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
@@ -16,7 +16,7 @@ import { Variables } from './variables.js'
 
 export interface ParsedStack {
   readonly services: readonly ServiceSpec[]
-  readonly configs: readonly WishedConfig[]
+  readonly configs: readonly DesiredConfig[]
   readonly networks: readonly StackNetwork[]
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
@@ -50,7 +50,7 @@ export function readStack(texts: readonly StackText[], { stack, dir, variables, 
   if (source === undefined) return { services: [], configs: [], networks: [], leftOut: [], findings, lines }
   const root = { path: '', line: 1, source }
   const secrets = readStackSecrets(source, findings)
-  const { names: configs, wished } = readStackConfigs(source, { stack, dir, variables }, findings)
+  const { names: configs, desired } = readStackConfigs(source, { stack, dir, variables }, findings)
   const networks = readStackNetworks(source, stack, findings)
   const services: ServiceSpec[] = []
   const leftOut: string[] = []
@@ -82,7 +82,7 @@ export function readStack(texts: readonly StackText[], { stack, dir, variables, 
   )
   // Two names in the file may stand for one network.
   const byName = new Map(brought.map((each) => [each.name, each]))
-  return { services, configs: wished, networks: [...byName.values()], leftOut, findings, lines }
+  return { services, configs: desired, networks: [...byName.values()], leftOut, findings, lines }
 }
 
 interface StackContext extends Pick<Reading, 'variables' | 'contents'> {

@@ -118,7 +118,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
     await unit.stop(shortMs)
     const end = await unit.wait()
     t.equal(end.code, 137)
-    t.ok((end.why ?? '').includes('did not stop within'), `the reason is told, got: ${end.why}`)
+    t.ok((end.why ?? '').includes('did not stop within'), `the reason is reported, got: ${end.why}`)
   })
 
   await check('may be stopped and removed any number of times, in any order', async (t, make) => {

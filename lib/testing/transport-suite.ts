@@ -54,7 +54,7 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
   })
 
   await check(
-    'a goodbye arrives after what was sent, with its reason, as `closed` at both ends',
+    'a graceful close arrives after all sent messages, with its reason, as `closed` at both ends',
     async (t, { dialled, accepted }) => {
       dialled.connection.send(filled(5))
       dialled.connection.close('had enough')
@@ -91,7 +91,7 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
   })
 
   await check(
-    'who asks for another cluster’s name is turned away with ERR_SKEIN_OTHER_CLUSTER',
+    'a client that asks for another cluster’s name is refused with ERR_SKEIN_OTHER_CLUSTER',
     async (t, { client, listener }) => {
       const other = (await TestAuthority.make('otherother00')).credentials('manager', 'otherothernd')
       const error = await client.dial(listener.address, other, never).then(
@@ -125,22 +125,19 @@ export async function testTransport(t: SuiteTest, { name, open }: TransportSuite
     },
   )
 
-  await check(
-    'a closed listener takes nobody, and its address refuses',
-    async (t, { client, listener, dialled, accepted, credentials }) => {
-      const { address } = listener
-      const closed = listener.close()
-      dialled.connection.destroy()
-      await accepted.ended
-      await closed
-      const error = await client.dial(address, credentials, never).then(
-        () => undefined,
-        (cause: unknown) => cause,
-      )
-      t.ok(isSkeinError(error, 'ERR_SKEIN_UNREACHABLE'))
-      t.equal(evidenceOf(error), 'refused')
-    },
-  )
+  await check('a closed listener refuses connections', async (t, { client, listener, dialled, accepted, credentials }) => {
+    const { address } = listener
+    const closed = listener.close()
+    dialled.connection.destroy()
+    await accepted.ended
+    await closed
+    const error = await client.dial(address, credentials, never).then(
+      () => undefined,
+      (cause: unknown) => cause,
+    )
+    t.ok(isSkeinError(error, 'ERR_SKEIN_UNREACHABLE'))
+    t.equal(evidenceOf(error), 'refused')
+  })
 
   await check('an address in use is refused with ERR_SKEIN_PORT_IN_USE', async (t, { server, listener, credentials }) => {
     const error = await server

@@ -218,7 +218,7 @@ t.test('a restarted agent reports a vanished task as failed, and does not run it
   await manager.until(() => manager.stateOf('web.1.1') === 'failed')
   t.equal(manager.reportOf('web.1.1')?.message, 'the peer restarted')
   await settle()
-  t.same(driver.calls, ['prepare web.2.1'], 'what had not begun goes on')
+  t.same(driver.calls, ['prepare web.2.1'], 'a task that had not started continues')
   manager.push(incremental(1, { set: [aTask('web.2.1', 'running'), aTask('web.1.2')] }))
   await manager.until(() => manager.stateOf('web.2.1') === 'running' && manager.stateOf('web.1.2') === 'running')
   t.notOk(driver.calls.includes('start web.1.1'))
@@ -240,25 +240,22 @@ t.test('the last desired state survives a restart', async (t) => {
   t.match(next.tasks(), [{ id: 'web.1.1', state: 'shutdown', message: 'the peer restarted' }])
 })
 
-t.test(
-  'an agent that has lost rows of its tasks does not run again what may have begun, and goes on with what it is told later',
-  async (t) => {
-    const { agent, manager, storage, again } = bench(t)
-    manager.first = complete([aTask('web.1.1'), aTask('web.2.1')])
-    await agent.start()
-    await manager.until(() => manager.stateOf('web.1.1') === 'running' && manager.stateOf('web.2.1') === 'running')
-    await agent.stop({ drain: 'leave-tasks' })
-    await storage.open().batch([{ type: 'delete', key: makeKey('agent', 'task', 'web.1.1') }], { sync: false })
-    manager.reports.length = 0
-    const driver = new FakeDriver()
-    await again(driver).start()
-    await manager.until(() => manager.stateOf('web.1.1') === 'failed' && manager.stateOf('web.2.1') === 'failed')
-    t.equal(manager.reportOf('web.1.1')?.message, 'the peer restarted')
-    manager.push(incremental(1, { set: [aTask('web.1.2')] }))
-    await manager.until(() => manager.stateOf('web.1.2') === 'running')
-    t.same(driver.calls, ['prepare web.1.2', 'start web.1.2'])
-  },
-)
+t.test('an agent that lost task rows reruns no task that may have started, and runs later assignments', async (t) => {
+  const { agent, manager, storage, again } = bench(t)
+  manager.first = complete([aTask('web.1.1'), aTask('web.2.1')])
+  await agent.start()
+  await manager.until(() => manager.stateOf('web.1.1') === 'running' && manager.stateOf('web.2.1') === 'running')
+  await agent.stop({ drain: 'leave-tasks' })
+  await storage.open().batch([{ type: 'delete', key: makeKey('agent', 'task', 'web.1.1') }], { sync: false })
+  manager.reports.length = 0
+  const driver = new FakeDriver()
+  await again(driver).start()
+  await manager.until(() => manager.stateOf('web.1.1') === 'failed' && manager.stateOf('web.2.1') === 'failed')
+  t.equal(manager.reportOf('web.1.1')?.message, 'the peer restarted')
+  manager.push(incremental(1, { set: [aTask('web.1.2')] }))
+  await manager.until(() => manager.stateOf('web.1.2') === 'running')
+  t.same(driver.calls, ['prepare web.1.2', 'start web.1.2'])
+})
 
 t.test('an agent whose state was wiped stops no unknown task and runs its assignments', async (t) => {
   const { agent, manager, driver } = bench(t)
@@ -339,7 +336,7 @@ t.test('stop leaves the session, stops all tasks concurrently, reports them, the
   const ends = [...tasks, aTask('web.4.1')].map(({ id }) => ({ id, state: 'shutdown', message: 'the peer stopped' }))
   t.match(agent.tasks(), ends)
   const told = ends.map(({ id }) => manager.reportOf(id))
-  t.match(told, ends, 'and the manager hears how they ended: no crash')
+  t.match(told, ends, 'the tasks are reported as stopped, not failed')
   t.equal(await agent.ended, undefined)
   const writes = storage.writes
   await agent.stop()
@@ -584,7 +581,7 @@ t.test('two agents never run one attempt twice, however the first ended', async 
   const next = again()
   await next.start()
   await manager.until(() => manager.hellos.length === 2)
-  t.match(manager.hellos[1]?.reports, [{ id: 'web.1.1', state: 'shutdown' }], 'how it ended comes with the first word')
+  t.match(manager.hellos[1]?.reports, [{ id: 'web.1.1', state: 'shutdown' }], 'the final state is sent with the registration')
   await settle()
   t.equal(driver.calls.filter((call) => call === 'start web.1.1').length, 1)
   t.ok(driver.unit('web.1.1') instanceof FakeUnit)

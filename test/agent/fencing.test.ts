@@ -176,13 +176,13 @@ t.test('an answer after a sleep does not save an overdue task', async (t) => {
   const clock = new SuspendedClock()
   const left = new Map<string, FencedTask>()
   const fence = new Fence({ clock, tasks: () => left.values(), stop: (id) => void left.delete(id) })
-  fence.heard(momentOf(clock), 0)
+  fence.confirmContact(momentOf(clock), 0)
   left.set('a', { id: 'a', afterMs })
   clock.suspend(afterMs - 1)
-  fence.heard(momentOf(clock), 0)
+  fence.confirmContact(momentOf(clock), 0)
   t.equal(left.size, 1, 'a nap')
   clock.suspend(afterMs)
-  fence.heard(momentOf(clock), 0)
+  fence.confirmContact(momentOf(clock), 0)
   t.equal(left.size, 0, 'no timer has fired yet')
   t.equal(clock.pending, 0)
 })
@@ -192,9 +192,9 @@ t.test('a late answer to an older request does not shorten the deadline', async 
   const left = new Map<string, FencedTask>()
   const fence = new Fence({ clock, tasks: () => left.values(), stop: (id) => void left.delete(id) })
   clock.advance(5_000)
-  fence.heard(momentOf(clock), 0)
+  fence.confirmContact(momentOf(clock), 0)
   left.set('a', { id: 'a', afterMs })
-  fence.heard(momentOf(clock), 4_000)
+  fence.confirmContact(momentOf(clock), 4_000)
   clock.advance(afterMs - 1)
   t.equal(left.size, 1)
   clock.advance(1)
@@ -207,7 +207,7 @@ t.test('an answer in flight during a sleep counts from the time of its request',
   await pass({ clock }, 2_000)
   clock.suspend(afterMs - 2_000)
   await pass({ clock }, 250)
-  t.ok(runs(b, 'web.1.1'), 'a nap is no loss')
+  t.ok(runs(b, 'web.1.1'), 'a short sleep does not stop the task')
   await pass({ clock }, 30_000)
   t.ok(runs(b, 'web.1.1'), 'and beats go on')
 })
@@ -257,22 +257,19 @@ t.test('after a crash, pending and running self-fencing tasks are stopped before
   t.same([states.get('web.1.1'), states.get('web.3.1'), states.get('web.2.1')], [words, words, 'running: started'])
 })
 
-t.test(
-  'a peer that stops says goodbye first, so that nothing is given to it in place of what ends, and then that it has ended',
-  async (t) => {
-    const b = await running(t)
-    const order: string[] = []
-    const { leave } = b.manager
-    b.manager.leave = async (...args) => {
-      order.push(`leave, web.1.1 is ${b.manager.stateOf('web.1.1')}, web.2.1 is ${b.manager.stateOf('web.2.1')}`)
-      return leave.apply(b.manager, args)
-    }
-    await b.agent.stop()
-    t.same(order, ['leave, web.1.1 is running, web.2.1 is running'])
-    t.equal(b.manager.stateOf('web.1.1'), 'shutdown')
-    t.equal(b.manager.reportOf('web.1.1')?.message, 'the peer stopped')
-  },
-)
+t.test('a stopping peer leaves first, so that it gets no replacement tasks, and then reports the ended tasks', async (t) => {
+  const b = await running(t)
+  const order: string[] = []
+  const { leave } = b.manager
+  b.manager.leave = async (...args) => {
+    order.push(`leave, web.1.1 is ${b.manager.stateOf('web.1.1')}, web.2.1 is ${b.manager.stateOf('web.2.1')}`)
+    return leave.apply(b.manager, args)
+  }
+  await b.agent.stop()
+  t.same(order, ['leave, web.1.1 is running, web.2.1 is running'])
+  t.equal(b.manager.stateOf('web.1.1'), 'shutdown')
+  t.equal(b.manager.reportOf('web.1.1')?.message, 'the peer stopped')
+})
 
 t.test('a failed stop is retried, and the task is never reported as ended while it runs', async (t) => {
   const b = await running(t)

@@ -28,7 +28,7 @@ t.test('a task gets copies of its secrets once the last of them is here', async 
     ],
   )
   found.get('key.pem')?.fill(9)
-  t.same(second, Uint8Array.of(2), 'what a task does to its copy is nothing to others')
+  t.same(second, Uint8Array.of(2), 'changing one copy does not affect the others')
   t.same((await vault.gather('other.1.1', [], never)).size, 0, 'a task without secrets waits for nothing')
 })
 

@@ -43,36 +43,33 @@ t.test('rows of others in the same storage are left alone', async (t) => {
   t.equal((await db.load()).length, 1)
 })
 
-t.test(
-  'a row that does not read is removed, and every other task counts as begun until the managers have told all',
-  async (t) => {
-    const storage = new MemoryStorage()
-    const assigned: TaskRow = { task: aTask('b.1.1'), report: { id: 'b.1.1', state: 'assigned', message: 'assigned' } }
-    const ended: TaskRow = { task: aTask('c.1.1'), report: { id: 'c.1.1', state: 'complete', message: 'finished' } }
-    for (const value of [
-      encode({ task: aTask('a.1.1') }),
-      encode({ task: { ...aTask('a.1.1'), desired: 'sideways' } }),
-      Uint8Array.of(0xc1),
-    ]) {
-      await new TaskDb(storage).write({ put: [row('a.1.1'), assigned, ended] })
-      await storage.batch([{ type: 'put', key: makeKey('agent', 'task', 'a.1.1'), value }], { sync: false })
-      for (const start of ['first', 'second']) {
-        const db = new TaskDb(storage)
-        t.match(await db.load(), [{ report: { state: 'starting' } }, { report: { state: 'complete' } }], start)
-        t.ok(db.hasForgotten, start)
-      }
+t.test('an unreadable row is removed, and all other tasks count as started until a complete assignment arrives', async (t) => {
+  const storage = new MemoryStorage()
+  const assigned: TaskRow = { task: aTask('b.1.1'), report: { id: 'b.1.1', state: 'assigned', message: 'assigned' } }
+  const ended: TaskRow = { task: aTask('c.1.1'), report: { id: 'c.1.1', state: 'complete', message: 'finished' } }
+  for (const value of [
+    encode({ task: aTask('a.1.1') }),
+    encode({ task: { ...aTask('a.1.1'), desired: 'sideways' } }),
+    Uint8Array.of(0xc1),
+  ]) {
+    await new TaskDb(storage).write({ put: [row('a.1.1'), assigned, ended] })
+    await storage.batch([{ type: 'put', key: makeKey('agent', 'task', 'a.1.1'), value }], { sync: false })
+    for (const start of ['first', 'second']) {
       const db = new TaskDb(storage)
-      await db.load()
-      await db.write({ put: [row('d.1.1')] })
-      await db.filled()
-      t.notOk(db.hasForgotten)
-      const again = new TaskDb(storage)
-      t.equal((await again.load()).length, 3)
-      t.notOk(again.hasForgotten)
-      await again.write({ remove: ['d.1.1'] })
+      t.match(await db.load(), [{ report: { state: 'starting' } }, { report: { state: 'complete' } }], start)
+      t.ok(db.hasForgotten, start)
     }
-  },
-)
+    const db = new TaskDb(storage)
+    await db.load()
+    await db.write({ put: [row('d.1.1')] })
+    await db.filled()
+    t.notOk(db.hasForgotten)
+    const again = new TaskDb(storage)
+    t.equal((await again.load()).length, 3)
+    t.notOk(again.hasForgotten)
+    await again.write({ remove: ['d.1.1'] })
+  }
+})
 
 t.test(
   'rows that were lost, or put back to an older state, are noticed by their digest, and a lost digest by the rows',

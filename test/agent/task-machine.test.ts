@@ -3,7 +3,7 @@ import t from 'tap'
 import { laterDesired, next, type Observation, type Outcome, observe } from '../../lib/agent/task-machine.js'
 import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../lib/model/task.js'
 
-const wishes: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
+const desiredStates: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 const agentStates: readonly TaskState[] = ['assigned', 'accepted', 'preparing', 'ready', 'starting', 'running']
 
 t.test('the normal path is accepted, preparing, ready, starting, running, complete', async (t) => {
@@ -55,18 +55,22 @@ t.test('an exit code of 0 completes, every other one fails, both with a reason',
 
 t.test('a terminal state never changes, whatever is desired or observed', async (t) => {
   for (const state of taskStates.filter(isTerminal)) {
-    for (const wish of wishes) t.same(next(state, wish, true), { type: 'end' })
+    for (const desire of desiredStates) t.same(next(state, desire, true), { type: 'end' })
   }
 })
 
 t.test('the desired state never moves backwards', async () => {
   fc.assert(
-    fc.property(fc.array(fc.constantFrom(...wishes)), (asked) => {
+    fc.property(fc.array(fc.constantFrom(...desiredStates)), (asked) => {
       let present: DesiredState = 'ready'
-      for (const wish of asked) {
+      for (const desire of asked) {
         const before: DesiredState = present
-        present = laterDesired(present, wish)
-        if (wishes.indexOf(present) < wishes.indexOf(before) || wishes.indexOf(present) < wishes.indexOf(wish)) return false
+        present = laterDesired(present, desire)
+        if (
+          desiredStates.indexOf(present) < desiredStates.indexOf(before) ||
+          desiredStates.indexOf(present) < desiredStates.indexOf(desire)
+        )
+          return false
       }
       return true
     }),
@@ -85,13 +89,13 @@ t.test(
   'in any interleaving of desired states, actions, errors and restarts, states only advance and no task starts unasked',
   async () => {
     const step = fc.oneof(
-      fc.record({ type: fc.constant('wish' as const), wish: fc.constantFrom(...wishes) }),
+      fc.record({ type: fc.constant('desire' as const), desire: fc.constantFrom(...desiredStates) }),
       fc.record({ type: fc.constant('act' as const), goesWell: fc.boolean(), code: fc.integer({ min: 0, max: 2 }) }),
       fc.record({ type: fc.constant('restart' as const) }),
       fc.record({ type: fc.constant('stray' as const), outcome }),
     )
     fc.assert(
-      fc.property(fc.constantFrom(...wishes), fc.array(step, { maxLength: 60 }), (first, steps) => {
+      fc.property(fc.constantFrom(...desiredStates), fc.array(step, { maxLength: 60 }), (first, steps) => {
         let state = 'assigned' as TaskState
         let desired = first
         let hasUnit = false
@@ -102,7 +106,7 @@ t.test(
           state = observation.state
         }
         for (const step of steps) {
-          if (step.type === 'wish') desired = laterDesired(desired, step.wish)
+          if (step.type === 'desire') desired = laterDesired(desired, step.desire)
           else if (step.type === 'restart') hasUnit = false
           // A late or stale outcome must never move the state backwards.
           else if (step.type === 'stray') {
@@ -136,7 +140,7 @@ t.test(
 
 t.test('repeated actions always reach an end: no state loops', async () => {
   fc.assert(
-    fc.property(fc.constantFrom(...agentStates), fc.constantFrom(...wishes), fc.boolean(), (state, desired, hasUnit) => {
+    fc.property(fc.constantFrom(...agentStates), fc.constantFrom(...desiredStates), fc.boolean(), (state, desired, hasUnit) => {
       let present: TaskState = state
       let unit = hasUnit
       for (let acts = 0; acts < 10; acts++) {

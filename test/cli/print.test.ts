@@ -45,7 +45,7 @@ t.test('colours only on a terminal, and never with NO_COLOR', (t) => {
   const sink = (isTTY: boolean) => ({ write: () => undefined, ready: async () => undefined, isTTY, columns: 80, rows: 24 })
   const painted = (isTTY: boolean, env: Record<string, string>): string => paintFor(sink(isTTY), env)('good', 'x')
   t.equal(painted(true, {}), '\u001b[32mx\u001b[39m')
-  t.equal(painted(true, { NO_COLOR: '' }), '\u001b[32mx\u001b[39m', 'an empty NO_COLOR is none')
+  t.equal(painted(true, { NO_COLOR: '' }), '\u001b[32mx\u001b[39m', 'an empty NO_COLOR counts as unset')
   t.equal(painted(true, { NO_COLOR: '1' }), 'x')
   t.equal(painted(true, { TERM: 'dumb' }), 'x')
   t.equal(painted(false, { FORCE_COLOR: '1' }), 'x')

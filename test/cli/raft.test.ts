@@ -154,7 +154,7 @@ t.test(
     t.notMatch(shut.out(), /kv\.put/)
     t.match(shut.err(), /\d+ commands are sealed; to open them set SKEIN_PASSPHRASE/)
     const verified = fakeWorld()
-    t.equal(await run(verified, `raft verify ${dir}`), 0, 'to verify takes no key')
+    t.equal(await run(verified, `raft verify ${dir}`), 0, 'verify needs no key')
     const opened = fakeWorld({ env: { SKEIN_PASSPHRASE: 'correct horse' } })
     t.equal(await run(opened, `raft dump ${dir}`), 0, opened.err())
     t.match(opened.out(), /command {2}\d+ B {2}kv\.put colour/)

@@ -33,7 +33,7 @@ for (const line of [
   'service create --name web --env-file none -- true',
 ]) {
   t.test(
-    `${line}: a pipe that nobody writes to is named after two seconds, and waited for no longer than told`,
+    `${line}: a pipe that nobody writes to is named after two seconds, and waited for only until the time limit`,
     {
       skip: noPipes,
     },

@@ -162,7 +162,7 @@ t.test('a spec the model refuses never reaches the cluster', async (t) => {
 })
 
 t.test(
-  'create waits: when stderr is no terminal it has a line for what runs, none for the way there, and the outcome is on stdout',
+  'create waits: when stderr is no terminal it prints running slots but no transient states, and the outcome is on stdout',
   async (t) => {
     const world = fakeWorld()
     t.equal(await run(world, 'service create --name web -- x'), 0)

@@ -277,7 +277,7 @@ networks:
       'networks.remove',
       new SkeinError('ERR_SKEIN_PRECONDITION', 'used by other', { what: 'network is used' }),
     )
-    t.equal(await run(used, 'stack rm shop'), 0, 'of a deploy that stopped half way networks alone may be left')
+    t.equal(await run(used, 'stack rm shop'), 0, 'an interrupted deploy may leave only networks')
     t.match(used.err(), /network shared stays: used by other/)
     t.notMatch(used.out(), /shared removed/)
   },

@@ -141,7 +141,7 @@ t.test('a deploy creates missing configs, relabels existing ones, and leaves dif
     labels,
     data: Buffer.from(text),
   })
-  const wished = [
+  const desired = [
     config('new', 'a'),
     config('same', 'a'),
     config('labelled', 'a', { ...own, tier: 'front' }),
@@ -153,11 +153,11 @@ t.test('a deploy creates missing configs, relabels existing ones, and leaves dif
     config('labelled', 'a', { ...own, old: 'x' }),
     config('differs', 'b'),
     config('alien', 'a', {}),
-    config('unwished', 'a'),
+    config('unlisted', 'a'),
   ]
-  const plan = configPlan(current, { name: 'shop', configs: wished })
+  const plan = configPlan(current, { name: 'shop', configs: desired })
   t.same(plan, {
-    create: [wished[0]],
+    create: [desired[0]],
     relabel: [{ current: current[1], labels: { old: null, ...own, tier: 'front' } }],
     differing: [current[2]],
     taken: [current[3]],

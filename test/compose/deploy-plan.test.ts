@@ -8,7 +8,7 @@ const spec = (name: string, more: Partial<ServiceSpec> = {}, stack = 'shop'): Se
   task: { command: ['x'] },
   ...more,
 })
-const service = (wish: ServiceSpec) => ({ name: wish.name, spec: wish })
+const service = (given: ServiceSpec) => ({ name: given.name, spec: given })
 const names = (plan: ReturnType<typeof deployPlan>) => ({
   create: plan.create.map(({ name }) => name),
   update: plan.update.map(({ spec: { name } }) => name),
@@ -23,17 +23,17 @@ const current = [
   service(spec('shop_gone')),
   service(spec('other_gone', {}, 'other')),
 ]
-const wished = { name: 'shop', services: [spec('shop_same'), spec('shop_changed', { mode: { replicas: 2 } }), spec('shop_new')] }
+const desired = { name: 'shop', services: [spec('shop_same'), spec('shop_changed', { mode: { replicas: 2 } }), spec('shop_new')] }
 
 t.test('creates what is new, updates what differs, leaves what is equal, and keeps what the file no longer names', (t) => {
-  const plan = deployPlan(current, wished)
+  const plan = deployPlan(current, desired)
   t.strictSame(names(plan), { create: ['shop_new'], update: ['shop_changed'], unchanged: ['shop_same'], remove: [], taken: [] })
   t.equal(plan.update[0]?.current, current[1])
   t.end()
 })
 
 t.test('with prune it removes what the file no longer names, of this stack only', (t) => {
-  t.strictSame(names(deployPlan(current, wished, { prune: true })).remove, ['shop_gone'])
+  t.strictSame(names(deployPlan(current, desired, { prune: true })).remove, ['shop_gone'])
   t.end()
 })
 
@@ -72,7 +72,7 @@ t.test('reordering an unordered list is no change, and an update keeps the curre
       placement: { constraints: networks.map((each) => `node.labels.${each} == 1`) },
     })
   const before = [service(inOrder(['front', 'back']))]
-  const deployed = (wish: ServiceSpec) => deployPlan(before, { name: 'shop', services: [wish] })
+  const deployed = (given: ServiceSpec) => deployPlan(before, { name: 'shop', services: [given] })
   t.strictSame(names(deployed(inOrder(['back', 'front']))).unchanged, ['shop_a'])
   t.strictSame(deployed(inOrder(['back', 'front'], 'y')).update[0]?.spec, inOrder(['front', 'back'], 'y'))
   t.strictSame(names(deployed(inOrder(['back']))).update, ['shop_a'])
@@ -80,7 +80,7 @@ t.test('reordering an unordered list is no change, and an update keeps the curre
 })
 
 t.test('with prune a service that the file leaves out for its profile stays', (t) => {
-  const plan = deployPlan(current, { ...wished, leftOut: ['shop_gone'] }, { prune: true })
+  const plan = deployPlan(current, { ...desired, leftOut: ['shop_gone'] }, { prune: true })
   t.strictSame(names(plan).remove, [])
   t.end()
 })
@@ -94,7 +94,7 @@ t.test('a name held by a service outside the stack is taken, not updated', (t) =
 })
 
 t.test('planning again after a plan was applied finds nothing to do', (t) => {
-  const after = [...wished.services.map(service)]
-  t.match(names(deployPlan(after, wished, { prune: true })), { create: [], update: [], remove: [], taken: [] })
+  const after = [...desired.services.map(service)]
+  t.match(names(deployPlan(after, desired, { prune: true })), { create: [], update: [], remove: [], taken: [] })
   t.end()
 })

@@ -183,7 +183,7 @@ t.test('an include that is wrong is named', async (t) => {
   })
   const cases: readonly (readonly [include: string, why: RegExp])[] = [
     ['none.yml', /include\[0\]: .*none\.yml cannot be read \(there is no such file\)/],
-    ['other.yml', /include\[0\]: services\.web is another one there than in this file/],
+    ['other.yml', /include\[0\]: services\.web is defined differently there and in this file/],
     ['self.yml', /include each other in a circle/],
     ['bad.yml', /bad\.yml:2 {2}services\.b\.comand: unknown key/],
     ['[{env_file: a}]', /missing `path`/],

@@ -129,7 +129,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     if (act === 'open' && before > 0) return
     leader.sessions.add('worker')
     const ledAgoMs = act === 'open' ? 0 : leader.standing.agoMs()
-    if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.heard(sent, ledAgoMs))
+    if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.confirmContact(sent, ledAgoMs))
   }
   const say = (act: 'open' | 'beat', phase: Phase): void => {
     const sent = momentOf(workerClock)
@@ -143,7 +143,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   }
   // The task begins in a session that stands.
   led[0]?.sessions.add('worker')
-  fence.heard(momentOf(workerClock), 0)
+  fence.confirmContact(momentOf(workerClock), 0)
   hasTask = true
   fence.look()
   let phaseMs = 0

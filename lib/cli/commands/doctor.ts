@@ -6,7 +6,7 @@ import { printable, type Tone } from '../print.js'
 import type { Session } from '../session.js'
 
 export function addDoctorCommand(program: Command, act: Act): void {
-  const words = 'whether a peer may be stopped now, to be exchanged for a new release or for good; exits 1 when not'
+  const words = 'whether a peer may be stopped now, for an upgrade or for good; exits 1 when not'
   addSharedOptions(program.command('doctor [node]').description(`${words}. Without a node: any one manager`)).action(act(examine))
 }
 

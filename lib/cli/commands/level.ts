@@ -6,7 +6,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 
 export function addLevelCommands(program: Command, act: Act): void {
-  const level = program.command('level').description('what all managers understand, while releases are exchanged')
+  const level = program.command('level').description('the feature level that all managers support, for upgrades')
   const add = (name: string, words: string): Command => addSharedOptions(level.command(name).description(words))
   add('show', 'the level, and which managers keep it from rising').action(act(show))
   add('hold', 'stay at this level, so that the release before can be put back').action(act(hold))

@@ -41,7 +41,7 @@ const secretNoun: Noun<Secret> = {
 
 const configNoun: Noun<Config> = {
   noun: 'config',
-  words: 'files that tasks are given; they lie open to whoever operates the cluster',
+  words: 'files that tasks are given; every operator of the cluster can read them',
   listWords: 'list the configs',
   inspectWords: 'everything about one config with its data, as JSON',
   of: ({ configs }) => configs,

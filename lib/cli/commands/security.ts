@@ -15,13 +15,13 @@ export function addSecurityCommands(program: Command, act: Act): void {
   const newOne = token.command('new').description('print a new founding token, for skein up --expect; it asks no cluster')
   newOne.addOption(formatOption()).action(act(newToken))
   const ca = program.command('ca').description("the cluster's certificate authority")
-  addSharedOptions(ca.command('show').description('its roots, and whom a rotation waits for')).action(act(showRoots))
+  addSharedOptions(ca.command('show').description('its roots, and the nodes that a rotation waits for')).action(act(showRoots))
   const rotating =
-    "make a new root; every node renews by itself. The manager's join string ends at once with what operates by it, the worker's when the old root is retired"
+    "make a new root; every node renews by itself. The manager's join string and its clients stop working at once, the worker's when the old root is retired"
   addSharedOptions(ca.command('rotate').description(rotating)).action(act(rotateRoot))
   const passphrase = 'the passphrase is SKEIN_PASSPHRASE, or the first line of stdin'
   addDirCommand(program, 'lock', `seal the keys of a stopped peer with a passphrase; ${passphrase}`)
-    .option('--change', 'of locked keys: SKEIN_PASSPHRASE opens them, the first line of stdin is their next passphrase')
+    .option('--change', 'change the passphrase: SKEIN_PASSPHRASE is the current one, the first line of stdin the new one')
     .action(act(lock))
   addDirCommand(program, 'unlock', `take the passphrase off the keys of a stopped peer; ${passphrase}`).action(act(unlock))
 }
@@ -58,7 +58,7 @@ async function rotateRoot(session: Session): Promise<ExitCode> {
   // List the nodes first: after the rotation, a client certified by the old root is refused.
   const { items } = await cluster.nodes.list(session.call)
   return say(session, await cluster.ca.rotate(session.call), items, [
-    "the manager's join string has ended, with whatever operates by it; on a manager's machine take the next one: skein invite manager",
+    "the manager's join string has ended, and clients that use it are refused; on a manager's machine take the next one: skein invite manager",
     "the worker's join string ends when the old root is retired (skein ca show); take the next one: skein invite worker",
   ])
 }
@@ -96,7 +96,7 @@ async function unlock(session: Session): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
   const { unlockPeerDir } = await import('../../peer/offline/passphrase-lock.js')
   await unlockPeerDir(dir, await passphraseOf(session))
-  session.output.value({ dir, locked: false }, `the keys in ${dir} lie open again`, dir)
+  session.output.value({ dir, locked: false }, `the keys in ${dir} are unlocked`, dir)
   return exitCodes.done
 }
 

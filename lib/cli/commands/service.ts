@@ -112,13 +112,13 @@ async function endpoints(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function scale(session: Session, wishes: readonly string[], options: WaitOptions): Promise<ExitCode> {
-  const parsed = wishes.map((wish) => {
-    const found = /^([^=]+)=(\d{1,9})$/.exec(wish)
+async function scale(session: Session, targets: readonly string[], options: WaitOptions): Promise<ExitCode> {
+  const parsed = targets.map((target) => {
+    const found = /^([^=]+)=(\d{1,9})$/.exec(target)
     if (found !== null) return { ref: found[1] as string, replicas: Number(found[2]) }
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `scale: expected SERVICE=N with a whole number from 0, got "${wish}"`, {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `scale: expected SERVICE=N with a whole number from 0, got "${target}"`, {
       option: 'scale',
-      got: wish,
+      got: target,
     })
   })
   const changes = parsed.map(({ ref, replicas }) => ({

@@ -42,10 +42,10 @@ export async function deploy(
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
   }
   const configs = configPlan(await presentConfigs(session, cluster, stack), stack)
-  refuseStandingInTheWay(configs)
-  const wished = [...plan.create, ...plan.update.map(({ spec }) => spec)]
-  await refuseUnknown(session, cluster, { specs: wished, stack })
-  const networks = await networksToMake(session, cluster, { specs: wished, stack })
+  refuseConflictingConfigs(configs)
+  const desired = [...plan.create, ...plan.update.map(({ spec }) => spec)]
+  await refuseUnknown(session, cluster, { specs: desired, stack })
+  const networks = await networksToMake(session, cluster, { specs: desired, stack })
   const unchanged = plan.unchanged.map((service) => service.name)
   const none = { networksCreated: [], configsCreated: [], configsUpdated: [], created: [], updated: [], removed: [] }
   const done: Done = { ...none, unchanged }
@@ -69,12 +69,12 @@ function filesIn(flag: string, cwd: string): readonly string[] {
 /** The cluster's configs that have the same names as the stack's configs. */
 async function presentConfigs({ call }: Session, cluster: Cluster, { configs }: Stack): Promise<readonly ConfigWithData[]> {
   if (configs.length === 0) return []
-  const wished = new Set(configs.map(({ name }) => name))
+  const desired = new Set(configs.map(({ name }) => name))
   const { items } = await cluster.configs.list({}, call)
-  return await Promise.all(items.filter(({ name }) => wished.has(name)).map(({ id }) => cluster.configs.get(id, call)))
+  return await Promise.all(items.filter(({ name }) => desired.has(name)).map(({ id }) => cluster.configs.get(id, call)))
 }
 
-function refuseStandingInTheWay({ taken, differing }: ConfigPlan<ConfigWithData>): void {
+function refuseConflictingConfigs({ taken, differing }: ConfigPlan<ConfigWithData>): void {
   const [foreign] = taken
   if (foreign !== undefined) {
     const words = `config ${foreign.name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`

@@ -8,7 +8,7 @@ import type { Session } from '../session.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 
 export function addTaskCommands(program: Command, act: Act): void {
-  const task = program.command('task').description('attempts to fill the places of services')
+  const task = program.command('task').description('single runs of the replicas of services')
   const add = (usage: string, words: string): Command => addSharedOptions(task.command(usage).description(words))
   add('ls', 'list the tasks')
     .option('--service <service>', 'only of this service')

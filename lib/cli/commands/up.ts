@@ -46,7 +46,7 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .addOption(new Option('--availability <state>', 'for tasks (default active)').choices(['active', 'pause', 'drain']))
     .option('--managers <number>', 'voters to keep among the managers, the others are spare (default: all vote)', count)
     .option('--no-datagrams', 'links only, no UDP on the port it listens on')
-    .option('--invite', 'a manager says its join strings also where no terminal reads them: a log of them lets its readers join')
+    .option('--invite', 'print the join strings even without a terminal; anyone who reads that output can join')
     .addOption(new Option('--format <format>', 'json: one JSON object a line').choices(['table', 'json', 'jsonl']))
     .addHelpText(
       'after',

@@ -38,8 +38,8 @@ export async function running(cluster: Cluster, fleet: Fleet, count: number): Pr
     const { items } = await cluster.tasks.list({ service: 'demo_web' })
     const live = new Set(fleet.machines.filter((machine) => fleet.alive(machine)).map(({ name }) => name))
     tasks = items.filter((task) => task.observed === 'running' && live.has(task.nodeName ?? ''))
-    const wished = tasks.filter(({ desired }) => desired === 'running')
-    return wished.length === count && tasks.length === count && new Set(wished.map(({ slot }) => slot)).size === count
+    const wanted = tasks.filter(({ desired }) => desired === 'running')
+    return wanted.length === count && tasks.length === count && new Set(wanted.map(({ slot }) => slot)).size === count
   })
   return tasks
 }

@@ -209,11 +209,7 @@ class ProcessDriver implements RuntimeDriver {
    */
   async #takeOver(): Promise<void> {
     const dir = this.#dir
-    for (const { mark, isSeenHere } of await forsaken()) {
-      // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
-      if (isSeenHere) await killMarked(mark, () => true)
-      await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')
-    }
+    await cleanUpDeadPeers()
     if (dir === undefined) return
     try {
       // An existing directory keeps its mode, because it may be shared or a volume. The task directories in it are private.
@@ -256,6 +252,15 @@ class ProcessDriver implements RuntimeDriver {
       return Promise.race([swept, sleep(sweepMaxMs, undefined, { ref: false })])
     })
     return this.#sweepNext
+  }
+}
+
+/** Removes the tasks and files of peers that died together with their guardians, and may never start again. */
+async function cleanUpDeadPeers(): Promise<void> {
+  for (const { mark, isSeenHere } of await forsaken()) {
+    // Another container's tasks cannot be killed from here. Keep its liveness socket for a peer that can see them.
+    if (isSeenHere) await killMarked(mark, () => true)
+    await removeSharedFiles(mark, isSeenHere ? 'all' : 'tasks')
   }
 }
 

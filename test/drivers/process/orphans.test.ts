@@ -112,7 +112,7 @@ t.test(
       await driver.close?.()
       t.ok(peer.pids.every(isRunning), `of one that runs ${where}`)
       t.equal(existsSync(secrets), hadSecrets)
-      t.same(readdirSync(join(copy, 'task-host.1.1')), ['1.log'], 'of the copied tasks only lines are kept')
+      t.same(readdirSync(join(copy, 'task-host.1.1')), ['1.log'], 'only the logs of the copied tasks are kept')
     }
     process.kill(peer.pid, 'SIGKILL')
     await peer.ended

@@ -257,7 +257,7 @@ t.test('what tasks print can be read by no other user, also in a directory that 
     const { unit } = await started(t, { command: ['echo', 'private'] }, processDriver({ dir: join(open, name) }))
     await unit.wait()
     t.same(await texts(unit), ['private'])
-    t.equal(modeOf(name), name === 'new' ? 0o700 : 0o755, 'one that is there may be others’ too')
+    t.equal(modeOf(name), name === 'new' ? 0o700 : 0o755, 'an existing directory may be shared')
     t.equal(modeOf(name, 'task-web.3.1'), 0o700, 'by itself')
   }
 })

@@ -192,7 +192,7 @@ t.test(
     t.same(await tasksOf(dead.dir), [])
     t.equal((await tasksOf(living.dir)).length, 1)
     t.ok(existsSync(join(living.dir, 'password')))
-    t.ok(existsSync(unknown), 'nor what gave no sign')
+    t.ok(existsSync(unknown), 'a directory without a liveness socket stays too')
     living.child.kill('SIGKILL')
     await living.ended
     await until(() => !existsSync(rootOf(living.dir)))
