@@ -29,7 +29,7 @@ export interface ManagerPartWorld {
   readonly own: OwnKeys
   readonly gossip: PeerGossip
   readonly membership: PeerMembership
-  readonly standing: StartupWatch
+  readonly startupWatch: StartupWatch
   readonly clock: Clock
   self(): StoredIdentity
   /** It has taken part in raft: from now on its log must be there. */
@@ -102,13 +102,13 @@ export class ManagerPart {
 
   /** Begins to take part; `usable` says when somebody leads. */
   start(): void {
-    const { gossip, standing, own, learn, levelIs, leaderChanged } = this.#world
+    const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#world
     const { manager } = this
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)
     // Better gone than wrong: the others elect, and the operator sees why this one ended.
-    void manager.failed.then((error) => standing.fail(error))
+    void manager.failed.then((error) => startupWatch.fail(error))
     manager.store.onChange((changes) => {
       if (changes.length > 0 && !changes.some(({ kind }) => kind === 'cluster')) return
       learn(manager.desk.trust('member'))
@@ -117,7 +117,7 @@ export class ManagerPart {
     levelIs(levelOf(manager.store.view().cluster))
     manager.start()
     this.#usable = this.#begin()
-    this.#usable.catch(() => undefined) // for whoever waits; the peer hears of the same by its standing
+    this.#usable.catch(() => undefined) // for whoever waits; the peer hears of the same by its startupWatch
   }
 
   /** Resolves once a leader is known, or this part was stopped before. @throws {SkeinError} why this peer cannot go on */
@@ -140,7 +140,7 @@ export class ManagerPart {
   }
 
   async #begin(): Promise<void> {
-    const { pool, standing, clock, self, tookPart, unheard } = this.#world
+    const { pool, startupWatch, clock, self, tookPart, unheard } = this.#world
     const { node } = self()
     const waiting = new AbortController()
     void ownRecordGone({
@@ -151,9 +151,9 @@ export class ManagerPart {
       pool,
       forward: managerCalls(pool).forward,
       known: unheard,
-    }).then((error) => error && standing.fail(error))
+    }).then((error) => error && startupWatch.fail(error))
     try {
-      await standing.waitFor('a leader is known', this.#leaderKnown())
+      await startupWatch.waitFor('a leader is known', this.#leaderKnown())
     } finally {
       waiting.abort()
     }
@@ -164,7 +164,7 @@ export class ManagerPart {
     try {
       await tookPart()
     } catch (error) {
-      standing.fail(error)
+      startupWatch.fail(error)
       throw error
     }
   }

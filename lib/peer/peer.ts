@@ -11,7 +11,7 @@ import type { NodeRole } from '../model/node.js'
 import type { DatagramLane } from '../overlay/datagram/index.js'
 import { tcpTriage } from '../overlay/swim/index.js'
 import type { LinkPool, RpcHandler } from '../overlay/transport/index.js'
-import { type Identity, type Invitation, KeyStore, parseJoinString } from '../security/index.js'
+import { type Identity, KeyStore, parseJoinString } from '../security/index.js'
 import { followAddress } from './address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from './address/listen.js'
 import { AppEvents } from './app-events.js'
@@ -47,11 +47,11 @@ import { datagramMetrics, openDatagrams } from './membership/datagrams.js'
 import { PeerGossip } from './membership/peer-gossip.js'
 import { PeerMembership } from './membership/peer-membership.js'
 import { askedJoin, askedPassphrase, type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
+import { type Part, Parts, startFailure, throwIfStopping } from './parts.js'
 import { RoleChange } from './role-change.js'
 import { localLogs } from './rpc/local-logs.js'
 import { installHandlers } from './rpc/peer-handlers.js'
 import { SessionFinder } from './session/session-finder.js'
-import { Closing, startFailure } from './shutdown.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
@@ -60,17 +60,17 @@ import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 
 /**
- * Starts a peer: it comes back from `dir`, joins by `join`, or founds a cluster. Resolves when it is usable: a leader is known and this
- * peer has a session with it.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER,
- * ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_REMOVED,
- * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_ABORTED
+ * Starts a peer: it restarts from `dir`, joins through `join`, or founds a cluster. Resolves when the peer is usable: a leader is
+ * known and the peer has a session with it.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT,
+ * ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_WIRE_VERSION,
+ * ERR_SKEIN_REMOVED, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_ABORTED
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   return await createPeerOver({}, options)
 }
 
-/** As `createPeer`, over another network: tests and the demo put faults between. @throws as `createPeer` */
+/** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
 export async function createPeerOver(network: PeerNetwork, options: PeerOptions): Promise<Peer> {
   const peer = new RunningPeer(network, resolvePeerOptions(options, thisMachine().hostname, systemRandom))
   try {
@@ -88,7 +88,7 @@ class RunningPeer implements Peer {
   readonly #clock: Clock
   readonly #events = new AppEvents()
   readonly #stopping = new AbortController()
-  /** While it stops: so many managers have left that nothing can be recorded. */
+  /** Aborts during a stop, once too few managers remain to commit anything. */
   readonly #deserted = new AbortController()
   readonly #ended: Deferred<unknown> = deferred<unknown>()
   readonly #handlers = new Map<string, RpcHandler>()
@@ -102,12 +102,15 @@ class RunningPeer implements Peer {
     }),
   )
   readonly #api: Cluster
-  /** To drain itself and take that back: the app's word on a manager is an operator's. */
-  readonly #ownWord: Cluster['nodes']
+  /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#api` count as an operator's. */
+  readonly #nodesAsSelf: Cluster['nodes']
   readonly #comingIn = new ComingIn()
-  /** Why it stopped by itself. */
+  /** The error that made the peer stop by itself. */
   failure: unknown
-  #standing: StartupWatch | undefined
+  #startupWatch: StartupWatch | undefined
+  /** The identity found in the directory; undefined at the first start. */
+  #stored: StoredIdentity | undefined
+  #plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
   #seeds: Seeds | undefined
   #seedKeeper: SeedKeeper | undefined
   #directory: OwnDirectory | undefined
@@ -122,7 +125,7 @@ class RunningPeer implements Peer {
   #datagrams: DatagramLane | undefined
   #membership: PeerMembership | undefined
   #stopped: Promise<void> | undefined
-  readonly #closing: Closing
+  readonly #parts: Parts
   #onAbort: (() => void) | undefined
   #usableSinceMs: number | undefined
   #undraining: Undraining | undefined
@@ -130,7 +133,6 @@ class RunningPeer implements Peer {
   constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
     this.#network = network
     this.#o = options
-    this.#closing = new Closing(options.logger)
     this.#identity = new OwnIdentity(
       () => this.#dir,
       () => this.#theDirectory().check(),
@@ -142,10 +144,44 @@ class RunningPeer implements Peer {
     this.#relay = relay
     const caller = new OwnCaller({ clock, manager: () => this.#usableManager, relay, stopping })
     this.#api = clusterOver(caller, this.#clock)
-    this.#ownWord = clusterOver(
+    this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#clock,
     ).nodes
+    this.#parts = new Parts(this.#listParts(), options.logger)
+  }
+
+  /** Parts start from top to bottom and stop from bottom to top. A feature that needs a usable peer goes at the end. */
+  #listParts(): readonly Part[] {
+    return [
+      { name: 'storage', start: () => this.#openDirectory(), stop: () => this.#directory?.close() },
+      { name: 'identity', start: () => this.#loadIdentity(), stop: () => this.#identity.settled() },
+      { name: 'links', start: () => this.#listen(), stop: () => this.#pool?.stop() },
+      { name: 'failure watch', start: () => this.#watchFailures() },
+      { name: 'cluster check', start: () => this.#verifyCluster() },
+      { name: 'address', start: () => this.#chooseAddress() },
+      { name: 'join', start: () => this.#enter() },
+      { name: 'identity file', start: () => this.#identity.save() },
+      { name: 'trust', start: () => this.#startKeyWork() },
+      { name: 'gossip', start: () => this.#startGossip(), stop: () => this.#gossip?.stop() },
+      { name: 'datagrams', start: () => this.#openDatagrams(), stop: () => this.#datagrams?.close() },
+      { name: 'membership', start: () => this.#startMembership(), stop: () => this.#membership?.stop() },
+      // Rediscovery starts after the manager and also stops after it, so it is listed twice.
+      { name: 'rediscovery', stop: () => this.#seedKeeper?.stop() },
+      { name: 'manager', start: () => this.#startRoles(), stop: () => this.#roles?.stop(this.#next) },
+      { name: 'leave notice', stop: () => this.#announceLeave() },
+      { name: 'role', start: () => this.#settle() },
+      { name: 'rediscovery', start: () => this.#startSeedKeeper() },
+      { name: 'address changes', start: () => this.#followAddress() },
+      { name: 'certificate renewal', start: () => this.#keyWork?.keepCertificate() },
+      { name: 'early control file', start: () => this.#startControlFileEarly() },
+      { name: 'leader', start: () => this.#roles?.part?.usable },
+      { name: 'agent', start: () => this.#startAgent(), stop: () => this.#agent?.stop({ unheard: this.#deserted.signal }) },
+      // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
+      { name: 'keys', start: () => this.#keyWork?.startControlFile(), stop: () => this.#keyWork?.stop() },
+      { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
+      { name: 'restart options', start: () => this.#applyRestartOptions() },
+    ]
   }
 
   get services() {
@@ -167,7 +203,7 @@ class RunningPeer implements Peer {
     return this.#api.networks
   }
   get endpoints(): Endpoints {
-    return (this.#gossip as PeerGossip).endpoints // there before `createPeer` resolves
+    return this.#theGossip().endpoints
   }
   get kv() {
     return this.#api.kv
@@ -228,105 +264,21 @@ class RunningPeer implements Peer {
     signal?.throwIfAborted()
     this.#onAbort = () => void this.stop()
     signal?.addEventListener('abort', this.#onAbort, { once: true })
+    await this.#parts.start(this.#stopping.signal)
+  }
+
+  async #openDirectory(): Promise<void> {
     this.#directory = await OwnDirectory.open(this.#o.dir, this.#clock, (error) => void this.#fail(error))
+  }
+
+  /** Determines this peer's identity and keys. */
+  async #loadIdentity(): Promise<void> {
     const stored = this.#dir === undefined ? undefined : await readIdentity(this.#dir)
-    const { invitation, doubtful } = await this.#plan(stored)
-    this.#goOn()
-    installHandlers(this.#handlers, {
-      manager: () => this.#manager,
-      managers: () => this.#managerAddresses(),
-      pool: () => this.#thePool(),
-      clock: this.#clock,
-      relay: this.#relay,
-      meet: (question) => this.#comingIn.asked(question, this.#ownKeys()),
-      localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
-    })
-    this.#pool = await listenAgain((listen) => this.#listenOn(listen), { ...this.#o, last: stored?.address })
-    this.#goOn()
-    const { signal: stopping } = this.#stopping
-    const managers = (): readonly ManagerAddress[] => this.#managerAddresses()
-    const [runningSinceMs, isManager] = [() => this.#usableSinceMs, () => this.role === 'manager']
-    const { logger } = this.#o
-    const standing = new StartupWatch({
-      node: this.id,
-      clock: this.#clock,
-      logger,
-      stopping,
-      runningSinceMs,
-      isManager,
-      managers,
-    })
-    standing.watch(this.#pool)
-    this.#standing = standing
-    void standing.over.then((error) => (this.#usableSinceMs === undefined ? undefined : this.#fail(error)))
-    // A bug of ours in a handler stops the links; a peer without links is none.
-    void this.#pool.ended.then((error) => {
-      if (error !== undefined) void this.#fail(error)
-    })
-    const [{ dir }, { cluster }, seeds, { transport }] = [this.#o, this.#known(), this.#seeds, this.#network]
-    const [clock, random] = [this.#clock, systemRandom]
-    if (doubtful !== undefined && seeds !== undefined)
-      await checkSameCluster({ dir, cluster, token: doubtful, seeds, transport, clock, random, signal: stopping })
-    const others = [
-      ...((await seeds?.list()) ?? []),
-      ...managers().flatMap((each) => (each.node === this.id ? [] : [each.address])),
-    ]
-    const surroundings = { interfaces: thisMachinesAddresses(), sourceTo: thisMachinesSourceTo, others }
-    const address = await advertisedAddress(this.#pool, this.#o.advertise, surroundings)
-    this.#identity.now = { ...this.#known(), address }
-    this.#goOn()
-    if (invitation !== undefined) this.#identity.now = await this.#enter(invitation)
-    this.#goOn()
-    await this.#identity.save()
-    this.#goOn()
-    this.#keyWork = this.#startKeyWork()
-    const gossip = this.#startGossip(this.#pool)
-    const membership = await this.#startMembership(this.#pool)
-    gossip.networks.followMembers(membership)
-    const roles = this.#startRoles(gossip, membership)
-    await roles.begin()
-    this.#goOn()
-    this.#settle(gossip)
-    this.#startSeedKeeper(seeds)
-    this.#followAddress()
-    this.#keyWork.keepCertificate()
-    // Before a leader is known: a manager without quorum already answers stale reads and says why it refuses writes.
-    if (this.#manager?.store.view().cluster !== undefined) await this.#keyWork.startControlFile()
-    await roles.part?.usable
-    this.#goOn()
-    await this.#startAgent(gossip)
-    await this.#keyWork.startControlFile()
-    this.#goOn()
-    await this.#undrain()
-    this.#goOn()
-    if (stored !== undefined && stored.joining !== true)
-      await applyRestartOptions(this.id, this.#o, this.#api.nodes, this.#o.logger)
-    this.#goOn()
-  }
-
-  async #undrain(): Promise<void> {
-    if (this.#known().draining !== true) return
-    const [node, nodes] = [this.id, this.#ownWord]
-    const done = async (): Promise<void> => {
-      const { draining: _, ...rest } = this.#known() // as it is by now
-      await this.#identity.keep(rest)
-    }
-    this.#undraining = new Undraining({ node, nodes, clock: this.#clock, logger: this.#o.logger, done })
-    await this.#undraining.start()
-  }
-
-  /** A start that was told to stop begins nothing more. */
-  #goOn(): void {
-    if (this.#stopping.signal.aborted)
-      throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer was stopped while it started', { what: 'createPeer' })
-  }
-
-  /** Who to be. */
-  async #plan(stored: StoredIdentity | undefined): Promise<Plan> {
+    this.#stored = stored
     const { dir, join, name, isNamed, passphrase } = this.#o
     const store = dir === undefined ? undefined : new KeyStore(dir)
     const { signal } = this.#stopping
-    // What the app is asked may take its time; after a stop the directory may be another's.
+    // The app's callbacks may be slow, so a stop aborts them: afterwards another peer may own the directory.
     const words = await askedPassphrase(passphrase, signal)
     const keys = await store?.read(words)
     if (words !== undefined && store?.seals === false) await store.setPassphrase(words)
@@ -337,10 +289,84 @@ class RunningPeer implements Peer {
     const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
     this.#identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, this.#clock.wallMs()) }
     this.#keys = new OwnKeys(plan.keys, store, this.#clock)
-    this.#goOn()
-    // Before anybody can know of them: a crash from here on comes back as the same node with the same key.
+    throwIfStopping(this.#stopping.signal)
+    // Save the keys before any other peer sees them, so that a restart after a crash uses the same key.
     await this.#keys.save()
-    return plan
+    this.#plan = { invitation: plan.invitation, doubtful: plan.doubtful }
+  }
+
+  async #listen(): Promise<void> {
+    installHandlers(this.#handlers, {
+      manager: () => this.#manager,
+      managers: () => this.#managerAddresses(),
+      pool: () => this.#thePool(),
+      clock: this.#clock,
+      relay: this.#relay,
+      meet: (question) => this.#comingIn.asked(question, this.#ownKeys()),
+      localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
+    })
+    this.#pool = await listenAgain((listen) => this.#listenOn(listen), { ...this.#o, last: this.#stored?.address })
+  }
+
+  #watchFailures(): void {
+    const { signal: stopping } = this.#stopping
+    const managers = (): readonly ManagerAddress[] => this.#managerAddresses()
+    const [runningSinceMs, isManager] = [() => this.#usableSinceMs, () => this.role === 'manager']
+    const { logger } = this.#o
+    const startupWatch = new StartupWatch({
+      node: this.id,
+      clock: this.#clock,
+      logger,
+      stopping,
+      runningSinceMs,
+      isManager,
+      managers,
+    })
+    startupWatch.watch(this.#thePool())
+    this.#startupWatch = startupWatch
+    void startupWatch.over.then((error) => (this.#usableSinceMs === undefined ? undefined : this.#fail(error)))
+    // If a handler throws unexpectedly the link pool stops, and the peer has to stop with it.
+    void this.#thePool().ended.then((error) => {
+      if (error !== undefined) void this.#fail(error)
+    })
+  }
+
+  async #verifyCluster(): Promise<void> {
+    const [token, seeds] = [this.#plan?.doubtful, this.#seeds]
+    if (token === undefined || seeds === undefined) return
+    const [{ dir }, { cluster }, { transport }, { signal }] = [this.#o, this.#known(), this.#network, this.#stopping]
+    await checkSameCluster({ dir, cluster, token, seeds, transport, clock: this.#clock, random: systemRandom, signal })
+  }
+
+  async #chooseAddress(): Promise<void> {
+    const others = [
+      ...((await this.#seeds?.list()) ?? []),
+      ...this.#managerAddresses().flatMap((each) => (each.node === this.id ? [] : [each.address])),
+    ]
+    const surroundings = { interfaces: thisMachinesAddresses(), sourceTo: thisMachinesSourceTo, others }
+    const address = await advertisedAddress(this.#thePool(), this.#o.advertise, surroundings)
+    this.#identity.now = { ...this.#known(), address }
+  }
+
+  /** A manager without a quorum can already serve stale reads and explain why it refuses writes. */
+  async #startControlFileEarly(): Promise<void> {
+    if (this.#manager?.store.view().cluster !== undefined) await this.#keyWork?.startControlFile()
+  }
+
+  async #applyRestartOptions(): Promise<void> {
+    if (this.#stored === undefined || this.#stored.joining === true) return
+    await applyRestartOptions(this.id, this.#o, this.#api.nodes, this.#o.logger)
+  }
+
+  async #undrain(): Promise<void> {
+    if (this.#known().draining !== true) return
+    const [node, nodes] = [this.id, this.#nodesAsSelf]
+    const done = async (): Promise<void> => {
+      const { draining: _, ...rest } = this.#known() // the identity may have changed since the start
+      await this.#identity.keep(rest)
+    }
+    this.#undraining = new Undraining({ node, nodes, clock: this.#clock, logger: this.#o.logger, done })
+    await this.#undraining.start()
   }
 
   async #listenOn(listen: string): Promise<LinkPool> {
@@ -356,10 +382,12 @@ class RunningPeer implements Peer {
     return await openPool(listen, this.role, host, options)
   }
 
-  async #enter(invitation: Invitation): Promise<StoredIdentity> {
-    await this.#identity.save() // the node id must outlive a crash in the middle: joining again is then the same joining
+  async #enter(): Promise<void> {
+    const invitation = this.#plan?.invitation
+    if (invitation === undefined) return
+    await this.#identity.save() // persist the node id first, so that a retry after a crash joins as the same node
     const { expect, availability, labels, logger } = this.#o
-    return await this.#comingIn.enter({
+    this.#identity.now = await this.#comingIn.enter({
       invitation,
       expect,
       identity: this.#known(),
@@ -369,7 +397,7 @@ class RunningPeer implements Peer {
       own: this.#ownKeys(),
       pool: this.#thePool(),
       lookup: systemLookup,
-      standing: this.#standing as StartupWatch,
+      startupWatch: this.#startupWatch as StartupWatch,
       clock: this.#clock,
       random: systemRandom,
       logger,
@@ -377,11 +405,11 @@ class RunningPeer implements Peer {
     })
   }
 
-  #startSeedKeeper(seeds: Seeds | undefined): void {
-    const [pool, clock] = [this.#thePool(), this.#clock]
+  #startSeedKeeper(): void {
+    const [seeds, pool, clock] = [this.#seeds, this.#thePool(), this.#clock]
     const [manager, managers] = [() => this.#manager, () => this.#managerAddresses()]
     const heard = (news: readonly ManagerAddress[]): void => this.#identity.heardManagers(news)
-    const refused = (error: SkeinError): void => this.#standing?.fail(error)
+    const refused = (error: SkeinError): void => this.#startupWatch?.fail(error)
     this.#seedKeeper = new SeedKeeper({ node: this.id, seeds, pool, clock, manager, managers, heard, refused })
     this.#seedKeeper.start()
   }
@@ -400,7 +428,7 @@ class RunningPeer implements Peer {
     followAddress({ node, bound, advertise, told, clock, logger, signal, managers, moved, ...machine })
   }
 
-  #startKeyWork(): KeyWork {
+  #startKeyWork(): void {
     const work = new KeyWork({
       own: this.#ownKeys(),
       pool: this.#thePool(),
@@ -419,25 +447,27 @@ class RunningPeer implements Peer {
       renewed: async (keys, answer) => await this.#roles?.renewed(keys, answer),
     })
     work.start()
-    return work
+    this.#keyWork = work
   }
 
-  #startGossip(pool: LinkPool): PeerGossip {
+  #startGossip(): void {
+    const pool = this.#thePool()
     const { node, role, epoch, address } = this.#known()
     const managers = (): string[] => this.#managerAddresses().map((each) => each.node)
     this.#gossip = new PeerGossip({ node, role, epoch, address, pool, clock: this.#clock, random: systemRandom, managers })
     this.#gossip.start()
-    return this.#gossip
   }
 
-  async #startMembership(pool: LinkPool): Promise<PeerMembership> {
-    const { node, cluster, epoch, address } = this.#known()
-    const [own, { logger }] = [this.#ownKeys(), this.#o]
-    if (this.#o.datagrams) {
-      const sealing = { node, cluster, epoch, keyring: () => own.keyring }
-      this.#datagrams = await openDatagrams({ ...sealing, address: pool.address, open: this.#network.datagrams, logger })
-      this.#goOn()
-    }
+  async #openDatagrams(): Promise<void> {
+    if (!this.#o.datagrams) return
+    const [{ node, cluster, epoch }, { address }, own] = [this.#known(), this.#thePool(), this.#ownKeys()]
+    const sealing = { node, cluster, epoch, keyring: () => own.keyring }
+    this.#datagrams = await openDatagrams({ ...sealing, address, open: this.#network.datagrams, logger: this.#o.logger })
+  }
+
+  async #startMembership(): Promise<void> {
+    const { node, epoch, address } = this.#known()
+    const [pool, own, { logger }] = [this.#thePool(), this.#ownKeys(), this.#o]
     const membership = await PeerMembership.open({
       node,
       epoch,
@@ -451,16 +481,16 @@ class RunningPeer implements Peer {
       file: this.#dir?.members,
       checkDir: () => this.#theDirectory().check(),
     })
-    this.#goOn()
+    throwIfStopping(this.#stopping.signal)
     this.#membership = membership
     membership.start()
     membership.remove([...own.removed])
-    return membership
+    this.#theGossip().networks.followMembers(membership)
   }
 
-  /** Parts that come and go with this peer's role. */
-  #startRoles(gossip: PeerGossip, membership: PeerMembership): RoleChange {
-    const [pool, own, standing] = [this.#thePool(), this.#ownKeys(), this.#standing as StartupWatch]
+  async #startRoles(): Promise<void> {
+    const [gossip, membership] = [this.#theGossip(), started(this.#membership, 'membership')]
+    const [pool, own, startupWatch] = [this.#thePool(), this.#ownKeys(), this.#startupWatch as StartupWatch]
     const [dir, storage, { logger }] = [this.#dir, this.#theDirectory().storage, this.#o]
     this.#roles = new RoleChange({
       own,
@@ -470,7 +500,7 @@ class RunningPeer implements Peer {
       keep: (identity) => this.#identity.keep(identity),
       managers: () => this.#managerAddresses(),
       openManager: async () => {
-        // Half of all modules: who stays a worker starts without them.
+        // Loaded lazily: the manager is half of all modules, and a worker does not need them.
         const { ManagerPart } = await import('./manager-part.js')
         return await ManagerPart.open({
           options: this.#o,
@@ -480,7 +510,7 @@ class RunningPeer implements Peer {
           own,
           gossip,
           membership,
-          standing,
+          startupWatch,
           clock: this.#clock,
           self: () => this.#known(),
           tookPart: () => this.#tookPart(),
@@ -491,11 +521,11 @@ class RunningPeer implements Peer {
           localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
         })
       },
-      settle: () => this.#settle(gossip),
+      settle: () => this.#settle(),
       forget: () => forgetManagersData(dir, storage),
-      fail: (error) => standing.fail(error),
+      fail: (error) => startupWatch.fail(error),
     })
-    return this.#roles
+    await this.#roles.begin()
   }
 
   async #tookPart(): Promise<void> {
@@ -504,14 +534,14 @@ class RunningPeer implements Peer {
     await this.#ownKeys().founded()
   }
 
-  /** What follows from this peer's role besides being a manager. */
-  #settle(gossip: PeerGossip): void {
-    gossip.become(this.#known().role)
+  /** Adapts gossip and the control file to the current role. */
+  #settle(): void {
+    this.#theGossip().become(this.#known().role)
     this.#keyWork?.renewControlFile()
   }
 
-  async #startAgent(gossip: PeerGossip): Promise<void> {
-    const pool = this.#thePool()
+  async #startAgent(): Promise<void> {
+    const [pool, gossip] = [this.#thePool(), this.#theGossip()]
     const finder = new SessionFinder({
       node: this.id,
       pool,
@@ -534,7 +564,7 @@ class RunningPeer implements Peer {
       connect: (signal) => finder.connect(signal),
       rows: gossip.ownTasks,
       witness: gossip.ownEndpoints,
-      // Told first when a session opens.
+      // First called when a session opens.
       onManagers: (managers) => {
         this.#identity.heardManagers(managers)
         finder.heardManagers()
@@ -542,7 +572,7 @@ class RunningPeer implements Peer {
       },
     })
     await this.#agent.start()
-    this.#goOn()
+    throwIfStopping(this.#stopping.signal)
     const health = new HealthMeter({
       diskFreeBytes: async () => (this.#dir === undefined ? undefined : await freeDiskBytes(this.#dir.path)),
       syncSeconds: () => this.#manager?.raft.metrics().fsyncSeconds,
@@ -550,13 +580,13 @@ class RunningPeer implements Peer {
       certificate: () => this.#ownKeys().credentials.certificate,
     })
     gossip.meterLoad(this.#agent, () => health.sample())
-    // Removed from the cluster, or its disk failed: before the first session this start fails with it, after it the peer ends with it.
+    // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.
     void this.#agent.ended.then((error) => {
       if (error === undefined) return
       registered.reject(error)
       if (this.#usableSinceMs !== undefined) void this.#fail(error)
     })
-    await this.#standing?.waitFor('a session with the leader', registered.promise)
+    await this.#startupWatch?.waitFor('a session with the leader', registered.promise)
     this.#usableSinceMs = this.#clock.now()
   }
 
@@ -569,14 +599,15 @@ class RunningPeer implements Peer {
     return this.stop()
   }
 
-  /** After a start that failed: what it was just opening when `stop` came by is closed as well. */
+  /** Cleans up after a failed start. The second pass closes whatever was still opening during the first. */
   async abandon(): Promise<void> {
     await this.stop()
-    await this.#closeParts()
+    await this.#identity.settled()
+    await this.#parts.stop()
   }
 
   async #fail(error: unknown): Promise<void> {
-    // A manager that leaves for good is refused by the others before it has ended.
+    // Not a failure: the other managers refuse a manager that leaves for good before it has finished stopping.
     if (this.#stopping.signal.aborted && this.#usableSinceMs !== undefined) return await this.#stopped
     this.#o.logger.error({ error: messageOf(error) }, 'the peer failed and stops')
     this.failure ??= error
@@ -589,19 +620,19 @@ class RunningPeer implements Peer {
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()
     if (drain) {
-      const [node, nodes] = [this.id, this.#ownWord]
+      const [node, nodes] = [this.id, this.#nodesAsSelf]
       const draining = (): Promise<void> => this.#identity.keep({ ...this.#known(), draining: true })
       await drainNode({ node, nodes, clock: this.#clock, logger: this.#o.logger, timeoutMs, draining, deserted })
     }
     this.#agent?.announceStop()
     this.#stopping.abort()
     if (this.#onAbort !== undefined) this.#o.signal?.removeEventListener('abort', this.#onAbort)
-    await this.#closeParts()
+    await this.#parts.stop()
     unfollow?.()
     this.#ended.resolve(failure)
   }
 
-  /** Undefined while it is no member yet. */
+  /** Returns an unsubscribe function, or undefined if membership has not started. */
   #followDesertion(): (() => void) | undefined {
     const membership = this.#membership
     if (membership === undefined) return undefined
@@ -610,24 +641,12 @@ class RunningPeer implements Peer {
     return whenDeserted({ membership, voters, managers }, () => this.#deserted.abort())
   }
 
-  /** Each part once, in the reverse of their order. */
-  async #closeParts(): Promise<void> {
-    // Made only under the directory's lock: the file of a peer that runs there is not touched.
-    await this.#closing.end('keys', this.#keyWork && (() => (this.#keyWork as KeyWork).stop()))
-    await this.#closing.end('agent', this.#agent && (() => (this.#agent as Agent).stop({ unheard: this.#deserted.signal })))
-    // Its goodbye goes round while raft ends: managers that stop together do not hand over to each other.
-    void this.#membership?.leave().catch(() => undefined) // said below
-    await this.#closing.end('manager', this.#roles && (() => (this.#roles as RoleChange).stop(this.#next)))
-    this.#seedKeeper?.stop()
-    await this.#closing.end('membership', this.#membership && (() => (this.#membership as PeerMembership).stop()))
-    await this.#closing.end('datagrams', this.#datagrams && (() => (this.#datagrams as DatagramLane).close()))
-    await this.#closing.end('gossip', this.#gossip && (() => (this.#gossip as PeerGossip).stop()))
-    await this.#closing.end('links', this.#pool && (() => (this.#pool as LinkPool).stop()))
-    await this.#identity.settled() // the next process may write where this one did
-    await this.#closing.end('storage', this.#directory && (() => (this.#directory as OwnDirectory).close()))
+  /** The notice spreads while Raft stops, so managers that stop together do not hand leadership to each other. */
+  #announceLeave(): void {
+    void this.#membership?.leave().catch(() => undefined) // stopping membership logs the error
   }
 
-  /** What it kept in memory is gone with it: whatever is started next is another node. */
+  /** Whether this node can return. A peer without a directory loses its identity when it stops. */
   get #next(): 'comes back' | 'never' {
     return this.#dir === undefined && this.failure === undefined && this.#usableSinceMs !== undefined ? 'never' : 'comes back'
   }
@@ -669,7 +688,7 @@ class RunningPeer implements Peer {
     return this.#roles?.part?.manager
   }
 
-  /** Undefined as well while it is on the way to be one: until then this peer goes on as a worker. */
+  /** Also undefined until a new manager knows a leader. Until then the peer acts as a worker. */
   get #usableManager(): Manager | undefined {
     return this.#roles?.part?.isUsable === true ? this.#manager : undefined
   }
@@ -684,8 +703,11 @@ class RunningPeer implements Peer {
   }
 
   #thePool(): LinkPool {
-    if (this.#pool === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer has no links', { what: 'links' })
-    return this.#pool
+    return started(this.#pool, 'links')
+  }
+
+  #theGossip(): PeerGossip {
+    return started(this.#gossip, 'gossip')
   }
 
   get #dir(): StateDir | undefined {
@@ -693,7 +715,11 @@ class RunningPeer implements Peer {
   }
 
   #theDirectory(): OwnDirectory {
-    if (this.#directory === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer has no storage', { what: 'storage' })
-    return this.#directory
+    return started(this.#directory, 'storage')
   }
+}
+
+function started<T>(part: T | undefined, what: string): T {
+  if (part === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', `the peer has no ${what}`, { what })
+  return part
 }

@@ -26,7 +26,7 @@ export interface ComingInWorld {
   readonly own: OwnKeys
   readonly pool: LinkPool
   readonly lookup: Lookup
-  readonly standing: StartupWatch
+  readonly startupWatch: StartupWatch
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -63,7 +63,7 @@ export class ComingIn {
 
   /** Undefined when nothing is to be founded. */
   async #meet(world: ComingInWorld): Promise<MeetingEnd | undefined> {
-    const { invitation, expect, identity, own, clock, random, logger, signal, standing, availability, labels, isEphemeral } =
+    const { invitation, expect, identity, own, clock, random, logger, signal, startupWatch, availability, labels, isEphemeral } =
       world
     const { token, addresses } = invitation
     const { seed } = token
@@ -87,7 +87,7 @@ export class ComingIn {
     own.credentials.replace(meetingCredentials(founding, id, own.keys, clock.wallMs()))
     const ended = meeting.hold()
     try {
-      await standing.waitFor(
+      await startupWatch.waitFor(
         `${expect} peers have met to found the cluster`,
         ended.then(() => undefined),
         () => meeting.progress,

@@ -1,0 +1,63 @@
+/** The lifecycle of a peer: an ordered list of parts that start first to last and stop last to first. */
+import { messageOf, SkeinError } from '../base/errors.js'
+import type { Logger } from '../base/logger.js'
+
+export interface Part {
+  /** Identifies the part in the log. */
+  readonly name: string
+  /** The next part starts when this has finished. An error fails the start of the peer. */
+  start?(): Promise<void> | void
+  /**
+   * A peer can be stopped at any moment, so this may be called before or during `start`. Return undefined while there is
+   * nothing to close, as `thing?.stop()` does: the part is then asked again after the interrupted start has ended.
+   * A part that returns a promise or throws is not called again.
+   */
+  stop?(): Promise<void> | void
+}
+
+export class Parts {
+  readonly #parts: readonly Part[]
+  readonly #logger: Pick<Logger, 'error'>
+  readonly #stopped = new Set<Part>()
+
+  constructor(parts: readonly Part[], logger: Pick<Logger, 'error'>) {
+    this.#parts = parts
+    this.#logger = logger
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_STOPPED once `stopping` aborts, or the error of the part that failed */
+  async start(stopping: AbortSignal): Promise<void> {
+    for (const part of this.#parts) {
+      const started = part.start?.()
+      // Synchronous parts start back to back, so that no handler runs between them.
+      if (started !== undefined) await started
+      throwIfStopping(stopping)
+    }
+  }
+
+  /** Never rejects: a part that fails to stop is logged, and the remaining parts still stop. */
+  async stop(): Promise<void> {
+    for (const part of [...this.#parts].reverse()) {
+      if (this.#stopped.has(part)) continue
+      this.#stopped.add(part)
+      try {
+        const stopped = part.stop?.()
+        if (stopped === undefined) this.#stopped.delete(part)
+        else await stopped
+      } catch (error) {
+        this.#logger.error({ what: part.name, error: messageOf(error) }, 'did not close cleanly')
+      }
+    }
+  }
+}
+
+/** Keeps an interrupted start from opening anything more. @throws {SkeinError} ERR_SKEIN_STOPPED */
+export function throwIfStopping(stopping: AbortSignal): void {
+  if (stopping.aborted) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer was stopped while it started', { what: 'createPeer' })
+}
+
+/** The error for a failed start. An abort surfaces as different errors depending on timing, so those become the `cause`. */
+export function startFailure(error: unknown, signal: AbortSignal | undefined): unknown {
+  if (signal?.aborted !== true) return error
+  return new SkeinError('ERR_SKEIN_ABORTED', 'the start of the peer was aborted', { what: 'createPeer' }, { cause: error })
+}
