@@ -1,11 +1,11 @@
-/** Code of the app that runs inside a peer: its listeners and its logger. What it throws is told to the app's developer and harms nothing here. */
+/** Isolates the peer from the app's listeners and logger. Their exceptions become process warnings. */
 import { EventEmitter } from 'node:events'
 import { messageOf } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import type { PeerEvents } from './types.js'
 
 export class AppEvents extends EventEmitter<PeerEvents> {
-  /** Never throws: it is called in the middle of raft's own work, and every manager of a cluster may run the same app. */
+  /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
   tell(event: keyof PeerEvents, news: PeerEvents[typeof event][0]): void {
     try {
       this.emit(event, news)
@@ -15,7 +15,7 @@ export class AppEvents extends EventEmitter<PeerEvents> {
   }
 }
 
-/** Goes on where the app's logger throws. */
+/** Wraps the app's logger so that it cannot throw. Only the first exception is reported. */
 export function guarded(logger: Logger): Logger {
   let isTold = false
   const to =
@@ -31,7 +31,7 @@ export function guarded(logger: Logger): Logger {
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
 }
 
-/** To stderr, where the app's own crash would have been seen. */
+/** Writes to stderr, where a developer would look for an uncaught exception. */
 function warn(words: string, error: unknown): void {
   process.emitWarning(words, { type: 'SkeinWarning', ...(error instanceof Error && { detail: error.stack ?? '' }) })
 }

@@ -12,16 +12,16 @@ export function debugLogger(): Logger {
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
 }
 
-/** Lines in a window of this length: enough to tell what is wrong, too few to fill a log while it lasts. */
+/** The rate limit: enough lines to show what is wrong, too few for a lasting fault to flood the log. */
 const [linesMax, windowMs] = [10, 10_000]
 
-/** Lets so many lines through in each window, and says with the next one how many were left out. Pure. */
+/** Allows `linesMax` lines in each window. The next allowed line reports how many were dropped. Pure. */
 export class LineLimit {
   #beganMs = Number.NEGATIVE_INFINITY
   #lines = 0
   #leftOut = 0
 
-  /** What to print for this line at this time; undefined for nothing. */
+  /** The text to print; undefined if the line is dropped. */
   pass(line: string, nowMs: number): string | undefined {
     if (nowMs - this.#beganMs >= windowMs) {
       this.#beganMs = nowMs
@@ -38,7 +38,7 @@ export class LineLimit {
   }
 }
 
-/** What a peer without a logger of its app says: warnings and errors, one line each. Without them nobody would know why it waits. */
+/** The default logger. It prints warnings and errors, one line each, so that users can see why a peer is waiting. */
 export function stderrLogger(write: (text: string) => void = toStderr, nowMs: () => number = () => performance.now()): Logger {
   const debug = debugLogger()
   const limit = new LineLimit()
@@ -55,18 +55,18 @@ export function stderrLogger(write: (text: string) => void = toStderr, nowMs: ()
 let unwritten = 0
 const ignore = (): void => undefined
 
-/** Where nobody reads any more (a closed terminal or pipe) the stream's error would end the app. The app's own writes fail as before. */
+/** Ignores stream errors during this write, so that a closed terminal or pipe cannot crash the app. Its own writes still fail. */
 function toStderr(text: string): void {
   const { stderr } = process
   if (unwritten++ === 0) stderr.on('error', ignore)
   const done = (): void => {
     if (--unwritten === 0) stderr.off('error', ignore)
   }
-  // The error is told right after the callback.
+  // The stream emits its error just after the callback.
   stderr.write(text, () => setImmediate(done))
 }
 
-/** The words, and the error's unless they say it. */
+/** The message on one line, followed by the error unless the message already contains it. */
 function lineOf(o: object, msg: string): string {
   const why = 'error' in o && typeof o.error === 'string' && !msg.includes(o.error) ? `: ${o.error}` : ''
   return `${msg}${why}`.replace(/\s*\n\s*/g, ' ')

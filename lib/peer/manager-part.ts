@@ -1,4 +1,4 @@
-/** What a peer is besides a worker while it is a manager: begun and ended as a whole, at the start or while its tasks go on. */
+/** The manager side of a peer. It starts and stops as a unit, with the peer or on a role change while tasks keep running. */
 import type { LogRequest } from '../api/control.js'
 import type { TrustNews } from '../api/join.js'
 import type { LogLine } from '../api/types.js'
@@ -32,13 +32,13 @@ export interface ManagerPartWorld {
   readonly startupWatch: StartupWatch
   readonly clock: Clock
   self(): StoredIdentity
-  /** It has taken part in raft: from now on its log must be there. */
+  /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
   learn(news: TrustNews): void
-  /** The cluster's level, at the start and whenever it rose: older releases are to leave the directory alone. */
+  /** Receives the cluster's level, at startup and on changes, so that older releases refuse the directory. */
   levelIs(level: number): void
   leaderChanged(leader: string | undefined, term: number): void
-  /** A leader knows this node, and this manager hears of none. */
+  /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
@@ -57,7 +57,7 @@ export class ManagerPart {
   }
 
   /**
-   * Opens log and tables as the peer's identity says. Says nothing to anybody before `start`.
+   * Opens the log and tables for this peer's identity. Sends nothing before `start`.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
   static async open(world: ManagerPartWorld): Promise<ManagerPart> {
@@ -100,14 +100,14 @@ export class ManagerPart {
     return new ManagerPart(world, manager)
   }
 
-  /** Begins to take part; `usable` says when somebody leads. */
+  /** Starts taking part in Raft. `usable` resolves once a leader is known. */
   start(): void {
     const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#world
     const { manager } = this
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)
-    // Better gone than wrong: the others elect, and the operator sees why this one ended.
+    // A failed manager stops the whole peer. The others can elect a leader, and the operator sees the error.
     void manager.failed.then((error) => startupWatch.fail(error))
     manager.store.onChange((changes) => {
       if (changes.length > 0 && !changes.some(({ kind }) => kind === 'cluster')) return
@@ -117,7 +117,7 @@ export class ManagerPart {
     levelIs(levelOf(manager.store.view().cluster))
     manager.start()
     this.#usable = this.#begin()
-    this.#usable.catch(() => undefined) // for whoever waits; the peer hears of the same by its startupWatch
+    this.#usable.catch(() => undefined) // `StartupWatch` reports the same error to the peer
   }
 
   /** Resolves once a leader is known, or this part was stopped before. @throws {SkeinError} why this peer cannot go on */
@@ -125,18 +125,18 @@ export class ManagerPart {
     return this.#usable
   }
 
-  /** Somebody has led since it began. */
+  /** True once this manager has seen a leader. */
   get isUsable(): boolean {
     return this.#isUsable
   }
 
-  /** Any number of times. @param next as for `Manager.stop` */
+  /** Idempotent. @param next as for `Manager.stop` */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     this.#stopping.abort()
     this.#unfollow()
     this.#world.own.credentials.isOnRecord = noRecords
     await this.manager.stop(next)
-    await this.#usable.catch(() => undefined) // said to whoever waited for it
+    await this.#usable.catch(() => undefined) // already reported through `usable`
   }
 
   async #begin(): Promise<void> {
@@ -169,7 +169,7 @@ export class ManagerPart {
     }
   }
 
-  /** Resolves when it holds, as seen at news of raft and links, or when this part is stopped. */
+  /** Resolves when this manager leads, or knows a leader and has its own node record, or is stopped. */
   async #leaderKnown(): Promise<void> {
     const { signal } = this.#stopping
     const { manager } = this

@@ -14,13 +14,16 @@ import { guarded } from './app-events.js'
 import { stderrLogger } from './logger.js'
 
 export interface PeerOptions {
-  /** Where votes, log and keys live. Leave out: memory only (tests, throw-away workers). */
+  /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */
   readonly dir?: string
-  /** `skein://TOKEN@host:port[,host:port]`, or a function that gives it. Leave out: come back from `dir`, else found a cluster. */
+  /**
+   * `skein://TOKEN@host:port[,host:port]`, or a function that returns it. If omitted, the peer restarts from `dir` or founds a
+   * cluster.
+   */
   readonly join?: string | (() => Promise<string>) | undefined
   /**
-   * This many identical processes, from 1 to 15, found the cluster together once all of them have met, in any order; fewer found nothing.
-   * Needs `join` with a founding token (`skein token new`). Where the cluster is there already, and with any other token, the peer joins.
+   * The number of processes, 1 to 15, that found the cluster together. They may start in any order, and wait until all have met.
+   * Needs `join` with a founding token (`skein token new`). If the cluster exists, or with any other token, the peer joins.
    */
   readonly expect?: number
   /**
@@ -28,21 +31,27 @@ export interface PeerOptions {
    * `none`: a worker that opens no port and only dials out, behind address translation or a firewall.
    */
   readonly listen?: string
-  /** host:port others reach this peer at; port 0: the one it listens on. Default: where it listens, or an address of this machine when that is a wildcard; it is followed when the machine gets another. */
+  /**
+   * host:port at which others reach this peer; port 0 means the listening port. Default: the listening address. For a wildcard,
+   * the peer picks an address of this machine and follows it when it changes.
+   */
   readonly advertise?: string
-  /** False: nothing but links, no UDP on the port it listens on; dead hosts are noticed a little later. Default true. */
+  /** Set to false to open no UDP port. Dead hosts are then detected a little later. Default true. */
   readonly datagrams?: boolean
-  /** Seals the keys in `dir`, and with them a manager's log and tables; see `skein lock`. Leave out: they lie open to whoever can read the directory's files. */
+  /**
+   * Encrypts the keys in `dir`, which protect a manager's log and tables; see `skein lock`. If omitted, anyone who can read the
+   * directory can read the keys.
+   */
   readonly passphrase?: string | (() => Promise<string>) | undefined
   /** Unique in the cluster, from 1 to 63 of [a-zA-Z0-9._-]. Default: the host's name with a random ending. */
   readonly name?: string
-  /** At most 4 KiB together when it joins; an operator may set more later. */
+  /** At most 4 KiB in total when joining. An operator may add more later. */
   readonly labels?: Readonly<Record<string, string>>
-  /** A manager also works unless it is `drain`. Default 'active'. Counts when the peer first joins; later the operator's word does. */
+  /** Applies only at the first join; operators change it later. Managers run tasks too unless drained. Default 'active'. */
   readonly availability?: Availability
   /**
-   * Voters to keep among the managers while this one leads, from 1 to 15: the others are spare, and one of them takes the place of a
-   * voter that was silent for 30 election timeouts. Give every manager the same. Default: every manager votes.
+   * The number of voting managers, 1 to 15, that this peer maintains while it leads. The other managers are spares; one replaces
+   * a voter that is silent for 30 election timeouts. Give every manager the same value. Default: every manager votes.
    */
   readonly managers?: number
   /** Default: the process driver, and inline with no functions. */
@@ -67,11 +76,11 @@ export interface ResolvedPeerOptions {
   readonly advertise: string | undefined
   readonly datagrams: boolean
   readonly name: string
-  /** False: nobody asked for `name`, it was made up. */
+  /** False if `name` was generated. */
   readonly isNamed: boolean
   readonly labels: Readonly<Record<string, string>>
   readonly availability: Availability
-  /** False: nobody asked for `availability`. */
+  /** False if `availability` was not given. */
   readonly isAvailabilityGiven: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
@@ -118,19 +127,19 @@ const schema = v.strictObject({
   timing: v.optional(timing),
 })
 
-/** Checks every option and fills the defaults; past here nothing is undefined by accident. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/** Validates every option and fills in the defaults. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function resolvePeerOptions(options: PeerOptions, hostname: string, random: Random): ResolvedPeerOptions {
   const result = v.safeParse(schema, options)
   if (!result.success) {
     const issue = result.issues[0]
     const option = v.getDotPath(issue) ?? 'options'
-    // An error is logged and sent on; what was meant for one of these may be a secret, of whatever type.
+    // Errors get logged and forwarded, so omit the value: it may be a secret, whatever its type.
     if (option === 'join' || option === 'passphrase')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${issue.message}`, { option })
     const words = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got: issue.received })
   }
-  // By the rules of the record it comes to stand in: a founder whose first one is refused has no cluster.
+  // Validate as the store does. If a founder's first record were rejected, there would be no cluster.
   if (options.name !== undefined) checkedAs('name', options.name, checkNodeName)
   checkedAs('labels', options.labels ?? {}, checkLabels)
   if (options.listen === nowhere && options.advertise !== undefined) {
@@ -141,7 +150,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     const words = 'expect: needs join, with a founding token (skein token new) and the addresses where the others are met'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'expect', got: options.expect })
   }
-  // From here on the app may go where it likes.
+  // Resolve the path now, because the app may change its working directory.
   const dir = options.dir === undefined ? undefined : resolve(options.dir)
   const drivers = options.drivers ?? [
     processDriver(dir === undefined ? {} : { dir: join(dir, 'tasks') }),
@@ -161,7 +170,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     passphrase: options.passphrase,
     listen: options.listen,
     advertise: options.advertise,
-    // Their port would be one.
+    // `listen: 'none'` opens no port, not even for UDP.
     datagrams: options.listen !== nowhere && (options.datagrams ?? true),
     name: options.name ?? madeUpName(hostname, random),
     isNamed: options.name !== undefined,
@@ -192,12 +201,12 @@ export function checkedAs(option: string, value: unknown, check: (value: unknown
   }
 }
 
-/** For a peer that was given none. */
+/** The default node name. */
 export function madeUpName(hostname: string, random: Random): string {
   return `${nameOfHost(hostname)}-${makeId(random).slice(0, 4)}`
 }
 
-/** What the name of a node may begin with. */
+/** Turns a host name into a valid prefix for a node name. */
 function nameOfHost(hostname: string): string {
   const plain = hostname.replace(/[^a-zA-Z0-9._-]/g, '-').replace(/^[^a-zA-Z0-9]+/, '')
   return plain.slice(0, 50) || 'node'
@@ -216,8 +225,8 @@ function isLogger(value: unknown): boolean {
 }
 
 /**
- * What the option says, or its function gives.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when the function gives none: the keys would lie open unnoticed
+ * Resolves the `passphrase` option.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if its function returns nothing, which would silently leave the keys unsealed
  */
 export async function askedPassphrase(
   passphrase: ResolvedPeerOptions['passphrase'],
@@ -226,11 +235,14 @@ export async function askedPassphrase(
   if (typeof passphrase !== 'function') return passphrase
   const words: unknown = await abortable(Promise.resolve(passphrase()), signal, 'passphrase')
   if (typeof words === 'string' && words !== '') return words
-  const refusal = 'passphrase: its function gave no text, or an empty one; leave the option out to have open keys'
+  const refusal = 'passphrase: its function gave no text, or an empty one; leave the option out to keep the keys unsealed'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', refusal, { option: 'passphrase' })
 }
 
-/** What a function gives counts as what was said; where it would found a cluster, nothing is no answer. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/**
+ * Resolves the `join` option. Its function may return nothing only on a restart; a new peer would found a cluster by accident.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
 export async function askedJoin(
   join: ResolvedPeerOptions['join'],
   comesBack: boolean,

@@ -1,8 +1,9 @@
 /**
- * How a running peer becomes a manager, or a worker again: by the certificate it is given. The wish is a record (`becoming`), and who
- * hears of it asks for another certificate; only the leader's answer decides. It is kept step by step in an order in which a crash
- * between any two leaves a peer that asks again: a manager's keys before its identity, a worker's identity before its keys, and nothing
- * of raft is thrown away before the identity says that this peer has no part in it.
+ * Promotes or demotes a running peer. The node record holds the desired role (`becoming`). A node that sees it requests a new
+ * certificate, and takes the role that the leader's answer names.
+ *
+ * The writes are ordered so that a peer that crashes between any two asks again. A promotion saves the keys before the identity;
+ * a demotion saves the identity before the keys. Raft data is deleted only after the identity says worker.
  */
 import type { RenewAnswer } from '../api/join.js'
 import type { ManagerAddress } from '../api/session.js'
@@ -18,22 +19,22 @@ export interface RoleChangeWorld {
   readonly pool: Pick<LinkPool, 'renewLinks'>
   readonly logger: Logger
   self(): StoredIdentity
-  /** In use from now on; on disk when this resolves. */
+  /** The identity takes effect at once and is on disk when this resolves. */
   keep(identity: StoredIdentity): Promise<void>
-  /** Managers as last heard of. */
+  /** The last known managers. */
   managers(): readonly ManagerAddress[]
   openManager(): Promise<ManagerPart>
-  /** This peer does its part of everything (gossip, seeds, control file) as its identity says now. */
+  /** Adapts gossip and the control file to the current role. */
   settle(): void
-  /** Leaves nothing of raft and of the cluster's tables on this peer's disk. */
+  /** Deletes the Raft log and the cluster's tables from this peer's disk. */
   forget(): Promise<void>
-  /** This peer cannot go on. */
+  /** Stops the peer with a fatal error. */
   fail(error: unknown): void
 }
 
 export class RoleChange {
   readonly #world: RoleChangeWorld
-  /** One thing at a time: what the start began is finished before a change. */
+  /** Serializes `begin` and the role changes. */
   #work: Promise<void> = Promise.resolve()
   #part: ManagerPart | undefined
 
@@ -46,7 +47,7 @@ export class RoleChange {
     return this.#part
   }
 
-  /** As the directory says. @throws {SkeinError} as `ManagerPart.open`, and what `forget` throws */
+  /** Starts in the stored role. @throws {SkeinError} as `ManagerPart.open`, and what `forget` throws */
   async begin(): Promise<void> {
     await this.#next(async () => {
       if (this.#world.self().role === 'manager') await this.#open()
@@ -54,12 +55,15 @@ export class RoleChange {
     })
   }
 
-  /** A new certificate came: shows it from now on, and becomes what it is for. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE: ask again */
+  /**
+   * Adopts a new certificate and the role that it names.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE: ask again
+   */
   async renewed(keys: KeyPair, answer: RenewAnswer): Promise<void> {
     await this.#next(() => this.#become(keys, answer))
   }
 
-  /** Any number of times. @param next as for `Manager.stop` */
+  /** Idempotent. @param next as for `Manager.stop` */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     await this.#work
     await this.#part?.stop(next)
@@ -74,7 +78,7 @@ export class RoleChange {
       if (role === 'manager') await this.#standDown()
       await this.#standUp(keys, answer)
     } catch (error) {
-      fail(error) // a disk that cannot be written, or a log that cannot be opened: the next start goes on from where it is
+      fail(error) // the disk or the log is unusable; the next start resumes the change
       throw error
     }
   }
@@ -83,12 +87,12 @@ export class RoleChange {
     const { own, pool } = this.#world
     const shown = own.credentials.role
     await own.certified(keys, answer, () => {
-      // By the links it has, it is somebody else to the others.
+      // Existing links are still authenticated with the old role.
       if (mustRenew({ role: answer.was }) || shown !== own.credentials.role) pool.renewLinks('new certificate')
     })
   }
 
-  /** From a worker, whatever it was before. */
+  /** Takes on the new role. The peer is always a worker at this point. */
   async #standUp(keys: KeyPair, answer: RenewAnswer): Promise<void> {
     const { self, keep, settle } = this.#world
     const { role, raftId } = answer
@@ -119,7 +123,7 @@ export class RoleChange {
 
   #next(act: () => Promise<void>): Promise<void> {
     const done = this.#work.then(act)
-    this.#work = done.catch(() => undefined) // said to whoever waited for it
+    this.#work = done.catch(() => undefined) // the caller receives the error through `done`
     return done
   }
 }

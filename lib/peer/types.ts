@@ -7,8 +7,9 @@ import type { Transport } from '../overlay/transport/index.js'
 
 export interface PeerEvents {
   /**
-   * On managers: another one leads, or nobody. Of this peer it is told once its duties run, so that `leading` is true in the listener,
-   * and with the next one it is false again. Workers hear of no leader. What a listener throws becomes a warning of the process.
+   * Emitted on managers when the leader changes or is lost; never on workers. If this peer is elected, the event waits until its
+   * leader duties run. So `leading` is true in the listener, and false again at the next event. An exception in a listener
+   * becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
 }
@@ -29,11 +30,11 @@ export interface Peer extends Cluster, AsyncDisposable {
   readonly address: string
   /** Never rejects: undefined after stop(), the error if the peer failed by itself. */
   readonly ended: Promise<unknown>
-  /** Where services answer, as this peer sees it without asking anybody. */
+  /** This peer's local view of service endpoints. Reading it makes no network call. */
   readonly endpoints: Endpoints
-  /** Stops the tasks here, hands leadership over, closes in reverse order. Any number of times. */
+  /** Stops the local tasks, hands over leadership and closes everything. Idempotent. */
   stop(o?: { readonly drain?: boolean; readonly timeoutMs?: number }): Promise<void>
-  /** As this peer sees it now, without asking anybody. */
+  /** This peer's local view of the cluster. Makes no network call. */
   status(): Status
   /** Counts and summaries of this process since it started. */
   metrics(): Metrics
@@ -43,18 +44,18 @@ export interface Peer extends Cluster, AsyncDisposable {
 
 /** What `connect` gives: a `Cluster` to work with, over a link of its own. */
 export interface Client extends Cluster, AsyncDisposable {
-  /** Closes the link, without which the process can end by itself. Any number of times. */
+  /** Closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
 }
 
-/** What a peer stands on; what is left out is the system's own. */
+/** Replacements for a peer's network and clock. Omitted fields use the real system. */
 export interface PeerNetwork {
   /** Default: WebSocket. */
   readonly transport?: Transport
   /** Default: UDP. */
   readonly datagrams?: (address: string) => Promise<DatagramSocket>
-  /** How membership finds out whether somebody listens. Default: by TCP. */
+  /** How membership probes whether an address is listening. Default: TCP. */
   readonly triage?: Triage
-  /** Default: this machine's. */
+  /** Default: the system clock. */
   readonly clock?: Clock
 }

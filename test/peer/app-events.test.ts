@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { AppEvents, guarded } from '../../lib/peer/app-events.js'
 
-t.test('a listener that throws becomes a warning of the process, with where it threw', async (t) => {
+t.test('an exception in a listener becomes a process warning with its stack', async (t) => {
   const events = new AppEvents()
   events.on('leader', () => {
     throw new Error('app bug')
@@ -14,7 +14,7 @@ t.test('a listener that throws becomes a warning of the process, with where it t
   t.match(warning.detail, /app-events\.test/)
 })
 
-t.test('a logger that throws is warned of once, and the others get their lines', async (t) => {
+t.test('a throwing logger causes one warning, and other lines are still logged', async (t) => {
   const lines: string[] = []
   const logger = guarded({
     debug: () => {

@@ -24,7 +24,7 @@ t.test('without a logger warnings and errors go to stderr, one line each, and ne
   t.end()
 })
 
-t.test('a warning that nobody can read any more does not end the app', async (t) => {
+t.test('a warning to a closed stderr does not crash the app', async (t) => {
   const logger = new URL('../../lib/peer/logger.js', import.meta.url).href
   const app = `
     import { setImmediate } from 'node:timers/promises'
@@ -45,7 +45,7 @@ t.test('a warning that nobody can read any more does not end the app', async (t)
   t.equal(await text(child.stdout), 'alive')
 })
 
-t.test('options of a restart: labels are set where they differ, and what stays is named', (t) => {
+t.test('a restart applies changed labels and names the ignored options', (t) => {
   t.strictSame(missingLabels({ zone: 'eu', disk: 'ssd' }, { labels: { zone: 'us', disk: 'ssd', own: 'x' } }), { zone: 'eu' })
   const given = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityGiven: true } as const
   t.match(unheeded(given, { name: 'm1', availability: 'pause' }).join('; '), /name: it stays m1; availability: it is pause; use/)

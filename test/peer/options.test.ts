@@ -45,7 +45,7 @@ for (const [what, option, options] of refused) {
   })
 }
 
-t.test('what may be a secret is in no error', (t) => {
+t.test('errors omit values that may be secrets', (t) => {
   for (const options of [{ passphrase: 20240131 }, { join: 20240131 }]) {
     try {
       resolve(options)
@@ -58,14 +58,14 @@ t.test('what may be a secret is in no error', (t) => {
   t.end()
 })
 
-t.test('whatever its host is called, a peer has a name that its record takes', async (t) => {
+t.test('any host name yields a valid node name', async (t) => {
   for (const hostname of ['', '-', '_x', 'ж', '.a.b', `${'a-'.repeat(40)}`]) {
     const { name } = resolvePeerOptions({}, hostname, seededRandom(1))
     t.equal(checkNodeName(name), name)
   }
 })
 
-t.test('a function that gives no passphrase is refused: the keys would lie open without a word', async (t) => {
+t.test('a passphrase function that returns nothing is refused, so that keys are not left unsealed', async (t) => {
   const dir = t.testdir()
   for (const given of [undefined, '', 20240131]) {
     const passphrase = async () => given as string

@@ -11,15 +11,15 @@ interface Answer {
   readonly raftId: number | undefined
 }
 
-/** What a peer's directory holds, and what its processes did with it, one after the other. */
+/** A fake peer directory, with the history of the processes that used it. */
 class Disk {
   identity: Answer
   keys: NodeRole
-  /** Whose raft log lies there. */
+  /** The raft id whose log is on disk. */
   log: number | undefined
   /** Raft ids whose log was thrown away: they have forgotten their votes. */
   readonly forgotten = new Set<number>()
-  /** Writes until the process is killed; each that is carried out counts. */
+  /** The number of writes left before the process is killed. */
   writesLeft = Number.POSITIVE_INFINITY
   writes = 0
   /** Raft ids under which a manager ran, in this order. */
@@ -37,7 +37,7 @@ class Disk {
     this.writes++
   }
 
-  /** A process on this directory that is told what to be whenever its keys or its identity are not that yet. */
+  /** Runs a process on this directory. It receives a renewal if its keys or identity do not match the desired role. */
   async run(answer: Answer): Promise<{ readonly role: NodeRole; readonly failed: unknown }> {
     let failed: unknown
     let shown = this.keys
@@ -102,7 +102,7 @@ const cases: readonly (readonly [words: string, before: Answer, after: Answer])[
   ['demoted and promoted while it did not look', { role: 'manager', raftId: 3 }, { role: 'manager', raftId: 7 }],
 ]
 for (const [words, before, after] of cases) {
-  t.test(`${words}: killed after any write, the next process ends where this one was going`, async (t) => {
+  t.test(`${words}: after a kill at any write, the next process completes the change`, async (t) => {
     const whole = new Disk(before)
     t.equal((await whole.run(after)).failed, undefined)
     t.ok(whole.writes >= 3, 'there are steps to be killed between')
@@ -121,7 +121,7 @@ for (const [words, before, after] of cases) {
   })
 }
 
-t.test('a certificate that says what it is already changes nothing', async (t) => {
+t.test('a certificate for the current role changes nothing', async (t) => {
   const disk = new Disk({ role: 'manager', raftId: 3 })
   const answer: Answer = { role: 'manager', raftId: 3 }
   t.equal((await disk.run(answer)).failed, undefined)

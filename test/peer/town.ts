@@ -1,4 +1,4 @@
-/** Peers' memberships on links and datagrams in memory, in virtual time: what a machine is to the others, without its tasks. */
+/** Runs the membership of several peers over in-memory links and datagrams, in virtual time. */
 import { makeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { seededRandom } from '../../lib/base/random.js'
@@ -18,7 +18,7 @@ export interface Resident {
   readonly lane: DatagramLane | undefined
   readonly membership: PeerMembership
   readonly warnings: string[]
-  /** The keys this one knows. */
+  /** The datagram keys that this peer knows. */
   keyring: Keyring
 }
 
@@ -29,13 +29,13 @@ export interface ResidentWishes {
   readonly node?: string
   readonly epoch?: number
   readonly keyring?: Keyring
-  /** What it says of where it is reached; default the truth. */
+  /** The advertised address. Default: the real one. */
   readonly address?: string
-  /** Host it lives on; default one of its own. */
+  /** Default: a new host. */
   readonly name?: string
   /** `host:port` it listens on; default a port of its own. */
   readonly listen?: string
-  /** So long it has links before it takes part in membership. */
+  /** The delay between opening links and starting membership. */
   readonly lateMs?: number
 }
 
@@ -54,7 +54,7 @@ export class Town {
   readonly filtered = new Set<string>()
   readonly #isBeside: boolean
 
-  /** @param beside a cluster of its own on the network of that one, which passes the time for both */
+  /** @param beside another cluster, whose network and clock this one shares */
   constructor(t: { teardown(act: () => Promise<void>): void }, { beside }: { readonly beside?: Town } = {}) {
     this.clock = beside?.clock ?? new ManualClock()
     this.switchboard = beside?.switchboard ?? new Switchboard(this.clock)
@@ -69,7 +69,7 @@ export class Town {
     t.teardown(() => this.#close())
   }
 
-  /** A peer that knows the first one, if there is one: a worker holds one link to it, managers are linked with each other. */
+  /** Adds a peer. A worker links to the first peer, if there is one; managers link to each other. */
   async add(wishes: ResidentWishes = {}): Promise<Resident> {
     const number = this.residents.length
     const {
@@ -108,7 +108,7 @@ export class Town {
     return resident
   }
 
-  /** Members that all of these see each other as alive. */
+  /** Whether all these peers see each other as alive. */
   isOne(all: readonly Resident[] = this.residents): boolean {
     return all.every(({ membership }) => all.every(({ node }) => membership.member(node)?.state === 'alive'))
   }
@@ -118,7 +118,7 @@ export class Town {
     await this.until(() => this.isOne(), 20_000)
   }
 
-  /** Nothing passes between this one and any other, whatever the lane. */
+  /** Blocks all links and datagrams between this peer and the others. */
   cutOff({ name }: Resident): void {
     for (const other of this.residents) if (other.name !== name) this.switchboard.cut(name, other.name)
   }
@@ -127,12 +127,12 @@ export class Town {
     for (const other of this.residents) if (other.name !== name) this.switchboard.heal(name, other.name)
   }
 
-  /** Its process is gone, without a word. */
+  /** Ends the peer's process without notice. */
   async crash(resident: Resident): Promise<void> {
     this.residents.splice(this.residents.indexOf(resident), 1)
     this.filtered.add(resident.name)
     this.switchboard.crash(resident.name)
-    // Whatever it would say now goes nowhere.
+    // Drop whatever the peer sends while it stops.
     await this.#during(Promise.all([resident.pool.stop(), resident.lane?.close()]))
     await this.#during(resident.membership.stop())
   }
@@ -141,7 +141,7 @@ export class Town {
     for (let passed = 0; passed < ms; passed += stepMs) await this.#step()
   }
 
-  /** Milliseconds until the claim held. @throws when it did not within `withinMs` */
+  /** Milliseconds until the condition held. @throws when it did not within `withinMs` */
   async until(claim: () => boolean, withinMs: number): Promise<number> {
     for (let passed = 0; passed <= withinMs; passed += stepMs) {
       if (claim()) return passed
@@ -152,7 +152,7 @@ export class Town {
 
   async #step(): Promise<void> {
     this.clock.advance(stepMs)
-    // Handshakes and datagrams of this moment run out before the next one.
+    // Let pending handshakes and datagrams finish before time advances.
     for (let turn = 0; turn < 3; turn++) {
       this.datagrams.deliver()
       await new Promise((resolve) => setImmediate(resolve))
@@ -185,7 +185,7 @@ export class Town {
         return 'accepting'
       } catch (error) {
         const saw = evidenceOf(error)
-        // Whoever cuts a connection off has taken it first, as one of another cluster does.
+        // A dropped connection was accepted first, for example by a peer of another cluster.
         return saw === 'refused' || saw === 'silent' || saw === 'local' ? saw : 'accepting'
       } finally {
         cancel()

@@ -2,28 +2,27 @@ import { isIP } from 'node:net'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { addressToAdvertise, type InterfaceAddress, parseAddress } from '../../overlay/transport/index.js'
 
-/** Where a peer that listens everywhere can be found, as far as its machine's interfaces tell. */
+/** The address of a peer that listens on a wildcard, as far as the machine's interfaces determine it. */
 export type Finding =
   | { readonly state: 'found'; readonly address: string }
   /** No interface has an address that others could dial. */
   | { readonly state: 'nowhere' }
-  /** The address is gone, and which of the others leads to these hosts is for the routes to say. */
+  /** The advertised address is gone. The routing table decides which remaining address reaches the hosts in `to`. */
   | { readonly state: 'asks-routes'; readonly to: readonly string[] }
 
 export type Verdict = { readonly type: 'moved'; readonly address: string } | { readonly type: 'lost' }
 
-/** Of an interface that asked for an address and got no answer. */
+/** Link-local addresses, which an interface gives itself when DHCP does not answer. */
 const unanswered = /^(169\.254\.|fe80:)/i
 const loopback = /^(127\.|::1$)/
 
 /**
- * The address others were told stands while the machine has it, whatever else comes. Once it is gone the next one is not just any
- * that is left: that may be a bridge to this machine's own containers. And when it is back it counts again: what stood in for it may be
- * closed to others.
- * @param home what others were told at the start
- * @param told what they were told last
+ * Keeps the advertised address while the machine has it. Routing picks a replacement, because an arbitrary interface may be a
+ * container bridge. The original address wins when it returns, because its replacement may be firewalled.
+ * @param home the address advertised at startup
+ * @param told the address advertised last
  * @param bound where the peer listens: a wildcard and its port
- * @param others addresses of those it is to be reached by
+ * @param others addresses of the peers that must reach this peer
  */
 export function findAddress(
   home: string,
@@ -42,17 +41,17 @@ export function findAddress(
   return { state: 'found', address: addressToAdvertise(bound, undefined, outside) }
 }
 
-/** Those of these `host:port` to whom there is a route: names and this machine itself are left out. */
+/** The IP addresses in a list of `host:port`, without host names and loopback. */
 export function hostsOf(others: readonly string[]): readonly string[] {
   return others.map((each) => parseHostPort(each)?.host ?? '').filter((each) => isIP(each) !== 0 && !loopback.test(each))
 }
 
-/** The addresses of this machine at which a peer that is bound there hears others: bound to all of IPv4 it hears no IPv6. */
+/** The interfaces that accept connections for `bound`. A socket bound to 0.0.0.0 receives no IPv6. */
 export function heardAt(bound: string, interfaces: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   return parseAddress(bound).host === '0.0.0.0' ? interfaces.filter(({ family }) => family === 'IPv4') : interfaces
 }
 
-/** What the routes answered, if it is an address of this machine that others can dial. */
+/** Picks the first route source that is an external address of this machine, unless it is link-local. */
 export function findingByRoute(
   sources: readonly (string | undefined)[],
   bound: string,
@@ -63,14 +62,14 @@ export function findingByRoute(
   return { state: 'found', address: formatHostPort({ host: source, port: parseAddress(bound).port }) }
 }
 
-/** Between two moves: each is a record that all managers write, and news to every member. */
+/** Minimum time between address changes. Each change costs a Raft write and an update to every member. */
 const restMs = 30_000
 
-/** When to believe it: seen twice in a row, and not again and again. */
+/** Debounces address changes: a new address must be seen twice in a row, and `restMs` must have passed. */
 export class AddressCore {
-  /** What others were told last. */
+  /** The address advertised last. */
   #told: string
-  /** Seen at the last look, if it differs from what they were told. */
+  /** The address seen at the previous check; '' if there was none. */
   #seen: string | undefined
   #isLost = false
   #movedMs = Number.NEGATIVE_INFINITY
@@ -83,7 +82,7 @@ export class AddressCore {
     return this.#told
   }
 
-  /** @param address undefined: there is none */
+  /** @param address undefined if the machine has no usable address */
   look(nowMs: number, address: string | undefined): Verdict | undefined {
     const next = address ?? ''
     const isSeenAgain = this.#seen === next

@@ -1,4 +1,4 @@
-/** A peer that runs on while its machine gets another address (DHCP, another network) tells the others where it is now. */
+/** Advertises the new address when the machine's address changes while the peer runs (DHCP, another network). */
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
@@ -10,28 +10,28 @@ export interface AddressWorld {
   readonly node: string
   /** Where the peer listens; '' when it only dials out. */
   readonly bound: string
-  /** As the options say: then it is the operator's to keep true. */
+  /** The `advertise` option. If it is set, the operator is responsible for keeping it correct. */
   readonly advertise: string | undefined
-  /** What others were told at the start. */
+  /** The address advertised at startup. */
   readonly told: string
   readonly clock: Clock
   readonly logger: Logger
   /** Aborts when the peer stops. */
   readonly signal: AbortSignal
   interfaces(): readonly InterfaceAddress[]
-  /** The address of this machine from which packets to that host would go; undefined: there is no way to it. */
+  /** The local source address for packets to `host`; undefined if there is no route. */
   sourceTo(host: string): Promise<string | undefined>
   managers(): readonly ManagerAddress[]
-  /** Tells everybody. */
+  /** Announces the new address to the cluster. */
   moved(address: string): Promise<void>
 }
 
-/** A look costs a tenth of a millisecond. */
+/** Polling interval. One check costs about 0.1 ms. */
 const lookMs = 2_000
-/** Managers to whom the way is looked up. */
+/** Maximum number of managers whose routes are looked up. */
 const routesMax = 8
 
-/** Looks until the signal; for a peer whose address is fixed it does nothing. */
+/** Polls until `signal` aborts. Does nothing if the peer's address is fixed. */
 export function followAddress(world: AddressWorld): void {
   const { bound, advertise, told, clock, logger, signal } = world
   if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
@@ -45,7 +45,7 @@ export function followAddress(world: AddressWorld): void {
     if (verdict?.type === 'lost')
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
     if (verdict?.type !== 'moved') return
-    logger.info({ before, now: verdict.address }, 'this machine has another address; the others are told')
+    logger.info({ before, now: verdict.address }, 'this machine has another address; announcing it to the cluster')
     await world.moved(verdict.address)
   }
   const cancel = clock.every(lookMs, () => {

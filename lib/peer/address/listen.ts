@@ -15,19 +15,22 @@ import {
 import { trustCall } from '../keys/trust-follower.js'
 import { findingByRoute, heardAt, hostsOf } from './choose-address.js'
 
-export interface ListenWishes {
-  /** As the options say; undefined: anywhere. */
+export interface ListenOptions {
+  /** The `listen` option; undefined if it was not given. */
   readonly listen: string | undefined
   readonly advertise: string | undefined
-  /** Where this peer listened before; undefined, or '': nowhere. */
+  /** This peer's address in its previous run; undefined or '' if it had none. */
   readonly last: string | undefined
   readonly logger: Logger
 }
 
-/** Where a peer listens that only dials out. */
+/** The `listen` value of a peer that only dials out. */
 export const nowhere = 'none'
 
-/** Links taken at `listen`, and dialled. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION (a manager that listens nowhere) */
+/**
+ * Opens a link pool that accepts connections at `listen`.
+ * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION (a manager that listens nowhere)
+ */
 export async function openPool(listen: string, role: NodeRole, host: LinkHost, given: LinkOptions): Promise<LinkPool> {
   const options = { lastingCalls: new Set([trustCall]), ...given }
   if (listen !== nowhere) return await LinkPool.listen(host, { ...options, listen })
@@ -39,18 +42,18 @@ export async function openPool(listen: string, role: NodeRole, host: LinkHost, g
 /** What a peer knows of its machine's place in the network. */
 export interface Surroundings {
   readonly interfaces: readonly InterfaceAddress[]
-  /** The address of this machine from which packets to that host would go; undefined: there is no way to it. */
+  /** The local source address for packets to `host`; undefined if there is no route. */
   sourceTo(host: string): Promise<string | undefined>
-  /** `host:port` of peers it is to work with. */
+  /** `host:port` of the peers that this peer will talk to. */
   readonly others: readonly string[]
 }
 
-/** Nobody's (RFC 5737, RFC 3849): the way to them is the way to everywhere. */
+/** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
 const anywhere = ['192.0.2.1', '2001:db8::1']
 
 /**
- * Where others reach this peer; '' when it only dials out. Of a machine with several addresses it is the one from which it reaches them:
- * the first may be a bridge to its own containers.
+ * The address at which others reach this peer; '' if it only dials out. Among several addresses, picks the one that routes to the
+ * other peers, because the first interface may be a container bridge.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export async function advertisedAddress(
@@ -66,14 +69,14 @@ export async function advertisedAddress(
   return finding.state === 'found' ? finding.address : first
 }
 
-/** Listens on the wished address; a peer that comes back without one tries its last, so that others find it again. */
+/** Listens on the configured address. Without a fixed port, a restarted peer tries its previous port so that others find it. */
 export async function listenAgain(
   open: (listen: string) => Promise<LinkPool>,
-  { listen, advertise, last, logger }: ListenWishes,
+  { listen, advertise, last, logger }: ListenOptions,
 ): Promise<LinkPool> {
   const free = listen === undefined || listen.endsWith(':0')
   if (last === undefined || last === '' || !free || advertise !== undefined) return await open(listen ?? '127.0.0.1:0')
-  // Of the last address only the port where a host is wished: behind a wildcard stands one that was found.
+  // If a host is configured, reuse only the port: the previous host may have been derived from a wildcard.
   const { host, port } = parseAddress(last)
   const address = formatHostPort({ host: listen === undefined ? host : parseListen(listen).host, port })
   try {

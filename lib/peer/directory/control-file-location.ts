@@ -1,6 +1,6 @@
 /**
- * Where the control file lies: in the peer's directory. Where a passphrase seals that, it lies in memory, in a directory nobody else may
- * enter, and only a link to it is on disk: whoever takes the disk finds no key in it, however the peer ended.
+ * The control file normally lives in the peer's directory. With a passphrase it lives in a private tmpfs directory, and only a
+ * symlink is on disk. A stolen disk then holds no key, even after a crash.
  */
 import { lstat, mkdtemp, readdir, readFile, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -11,12 +11,12 @@ import { type StateDir, unusable } from './state-dir.js'
 const controlFile = 'control.json'
 const memoryPrefix = 'skein-control-'
 
-/** False where what is not to touch the disk has no other place. */
+/** Whether a tmpfs is available for files that must stay off the disk. */
 export function hasMemory(): boolean {
   return isTmpfs(sharedMemory)
 }
 
-/** Says how commands reach this peer while it runs; removed at stop. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
+/** Writes the URL by which CLI commands reach this running peer. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
 export async function writeControlFile(dir: StateDir, url: string, place: 'disk' | 'memory'): Promise<void> {
   const file = join(dir.path, controlFile)
   const write = (to: string): Promise<void> => writeFile(to, textOf(url), { mode: 0o600, flag: 'wx' })
@@ -33,23 +33,23 @@ export async function writeControlFile(dir: StateDir, url: string, place: 'disk'
   }
 }
 
-/** @param url if given, it is removed only where it says that: in a directory that took the place of ours it is another peer's */
+/** @param url if given, the file is removed only if it holds this URL: another peer may have replaced the directory */
 export async function removeControlFile(dir: Pick<StateDir, 'path'>, url?: string): Promise<void> {
   if (url !== undefined && (await said(dir)) !== textOf(url)) return
-  // What says that is ours, also in a directory that was put back from a copy.
+  // A file that holds our URL is ours, even if the directory was restored from a copy.
   const memory = await memoryOf(dir, url === undefined ? await prefixOf(dir) : memoryPrefix)
   if (memory !== undefined) await rm(memory, { recursive: true, force: true })
   await rm(join(dir.path, controlFile), { force: true })
 }
 
 /**
- * Takes away one that lies on disk, as a peer leaves it that was killed before there was a passphrase; what is in memory may stay.
+ * Removes an on-disk control file, left by a peer that was killed before a passphrase was set. A tmpfs symlink stays.
  * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE
  */
 export async function removeOpenControlFile(dir: Pick<StateDir, 'path'>): Promise<void> {
   const file = join(dir.path, controlFile)
   try {
-    const found = await lstat(file).catch(() => undefined) // none
+    const found = await lstat(file).catch(() => undefined) // no such file
     if (found?.isFile() === true) await rm(file, { force: true })
   } catch (cause) {
     throw unusable(dir, cause)
@@ -57,14 +57,14 @@ export async function removeOpenControlFile(dir: Pick<StateDir, 'path'>): Promis
 }
 
 async function said(dir: Pick<StateDir, 'path'>): Promise<string | undefined> {
-  return await readFile(join(dir.path, controlFile), 'utf8').catch(() => undefined) // not there: somebody removed it
+  return await readFile(join(dir.path, controlFile), 'utf8').catch(() => undefined) // the file was removed
 }
 
 function textOf(url: string): string {
   return `${JSON.stringify({ url })}\n`
 }
 
-/** Takes from memory those whose certificates have ended: a peer that was killed may never be started again where it was. */
+/** Removes expired control files from tmpfs. A killed peer may never restart to remove its own. */
 async function removeEnded(): Promise<void> {
   for (const name of (await readdir(sharedMemory)).filter((name) => name.startsWith(memoryPrefix))) {
     const memory = join(sharedMemory, name)
@@ -72,12 +72,12 @@ async function removeEnded(): Promise<void> {
       const { mtimeMs } = await stat(memory)
       if (Date.now() > mtimeMs + lifetimes.clientMs) await rm(memory, { recursive: true, force: true })
     } catch {
-      // Another peer was first, or it is another user's.
+      // Another peer removed the directory first, or it belongs to another user.
     }
   }
 }
 
-/** A file in a new directory in memory, which goes again when no link to it can be made: on a full disk that is tried every few seconds. */
+/** Writes a file into a new tmpfs directory and links to it. Cleans up on failure, since a full disk causes endless retries. */
 async function inMemory(
   prefix: string,
   write: (file: string) => Promise<void>,
@@ -94,7 +94,7 @@ async function inMemory(
   }
 }
 
-/** Made anew and put in place whole: who may read the file that was there, or the one a link leads to, has no say in this one. */
+/** Replaces `file` atomically with a new one, so that neither old permissions nor an old symlink carry over. */
 async function replace(file: string, make: (temporary: string) => Promise<void>): Promise<void> {
   const temporary = `${file}.tmp`
   await rm(temporary, { force: true })
@@ -107,15 +107,15 @@ async function replace(file: string, make: (temporary: string) => Promise<void>)
   }
 }
 
-/** Names the peer's directory, wherever it is moved to; a copy of it is another one. */
+/** Identifies the peer's directory by inode: the prefix survives a move and differs for a copy. */
 async function prefixOf(dir: Pick<StateDir, 'path'>): Promise<string> {
   const { dev, ino } = await stat(dir.path, { bigint: true })
   return `${memoryPrefix}${dev}-${ino}-`
 }
 
-/** The directory in memory that the link leads to. One that leads anywhere else is not ours to follow, nor is one that was copied with its directory. */
+/** The tmpfs directory that the symlink points into. Undefined if the link points elsewhere or was copied from another peer. */
 async function memoryOf(dir: Pick<StateDir, 'path'>, prefix: string): Promise<string | undefined> {
-  const target = await readlink(join(dir.path, controlFile)).catch(() => undefined) // a file, or none
+  const target = await readlink(join(dir.path, controlFile)).catch(() => undefined) // missing, or not a symlink
   if (target === undefined) return undefined
   const memory = dirname(target)
   const isOurs = dirname(memory) === sharedMemory && basename(memory).startsWith(prefix)

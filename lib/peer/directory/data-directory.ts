@@ -3,9 +3,9 @@ import { LevelStorage, MemoryStorage, type Storage } from '../../storage/index.j
 import { DirGuard } from './dir-guard.js'
 import { openStateDir, type StateDir } from './state-dir.js'
 
-/** What a peer keeps, and where: a directory with a database in it, or nothing but memory. */
+/** A peer's storage: a directory with a database, or memory only. */
 export class OwnDirectory {
-  /** Undefined: in memory. */
+  /** Undefined for an in-memory peer. */
   readonly dir: StateDir | undefined
   readonly storage: Storage
   readonly #guard: DirGuard | undefined
@@ -17,21 +17,24 @@ export class OwnDirectory {
   }
 
   /**
-   * @param lost told when the directory is gone, or another's, while the peer runs
+   * @param lost called if the directory is removed or replaced while the peer runs
    * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_CORRUPT
    */
   static async open(path: string | undefined, clock: Clock, lost: (error: unknown) => void): Promise<OwnDirectory> {
     if (path === undefined) return new OwnDirectory(undefined, new MemoryStorage(), undefined)
     const dir = await openStateDir(path)
-    // Opening the database takes the directory's lock: nothing else under it is touched before.
-    // What is in it comes again: a manager's from its log, a node's tasks from the managers.
+    // Opening the database locks the directory, so it must come before any other access. A damaged database can be emptied: a
+    // manager rebuilds its state from the log, and the managers resend a node's tasks.
     const storage = await LevelStorage.open(dir.db, { whenDamaged: 'empty' })
     const guard = await DirGuard.open(path)
     guard?.watch(clock, lost)
     return new OwnDirectory(dir, storage, guard)
   }
 
-  /** Before something is written by its name. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE when the directory is not this peer's any more */
+  /**
+   * Call before writing a file by path.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE when the directory is not this peer's any more
+   */
   async check(): Promise<void> {
     await this.#guard?.check()
   }

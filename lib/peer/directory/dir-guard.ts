@@ -6,8 +6,8 @@ import { SkeinError } from '../../base/errors.js'
 const lookMs = 2_000
 
 /**
- * Notices that a running peer's directory was removed, or that another stands in its place. Locks and open files do not: they go on where
- * nobody finds them again, while files that are written by name end up among those of the next peer.
+ * Detects that a running peer's directory was removed or replaced. Locks and open files would silently keep using the old
+ * directory, while files written by path would land in the next peer's directory.
  */
 export class DirGuard {
   readonly #path: string
@@ -22,9 +22,9 @@ export class DirGuard {
     this.#own = own
   }
 
-  /** Undefined where the system opens no directories: then nothing is noticed. */
+  /** Undefined on systems that cannot open a directory; the directory is then unguarded. */
   static async open(path: string): Promise<DirGuard | undefined> {
-    // As long as it is open no other directory is given its number.
+    // The open handle keeps the inode number from being reused.
     const handle = await open(path, 'r').catch(() => undefined)
     return handle && new DirGuard(path, handle, await handle.stat())
   }
@@ -36,7 +36,7 @@ export class DirGuard {
       const { dev, ino } = await stat(this.#path)
       if (dev === this.#own.dev && ino === this.#own.ino) return
     } catch (error) {
-      // Whatever else a file system says passes, or is said by who reads and writes there.
+      // Other errors are transient, or are reported by the code that reads and writes the files.
       if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) return
       isGone = true
     }
@@ -45,11 +45,11 @@ export class DirGuard {
     throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: this.#path })
   }
 
-  /** Tells once, when two looks in a row miss it: for a moment it may be moved, or a link to it made anew. */
+  /** Calls `lost` once, after two failed checks in a row. One failure may be a brief move or a recreated symlink. */
   watch(clock: Clock, lost: (error: unknown) => void): void {
     let missed = 0
     const cancel = clock.every(lookMs, () => {
-      // A file system that hangs is asked once: each question holds one of the process's few threads for files.
+      // One check at a time: on a hung file system each call would block another thread of libuv's small pool.
       if (this.#isLooking) return
       this.#isLooking = true
       this.check()

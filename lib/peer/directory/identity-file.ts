@@ -3,7 +3,7 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { type StateDir, type StoredIdentity, writeIdentity } from './state-dir.js'
 
-/** Who this peer is, in memory and in its directory. */
+/** This peer's identity, in memory and in `identity.json`. */
 export class OwnIdentity {
   readonly #dir: () => StateDir | undefined
   readonly #checkDir: () => Promise<void>
@@ -12,8 +12,8 @@ export class OwnIdentity {
   #saving: Promise<void> = Promise.resolve()
 
   /**
-   * @param dir where it is saved; undefined: nowhere
-   * @param checkDir rejects when the directory is another peer's by now
+   * @param dir returns undefined for an in-memory peer
+   * @param checkDir rejects if the directory no longer belongs to this peer
    */
   constructor(dir: () => StateDir | undefined, checkDir: () => Promise<void>, logger: Logger) {
     this.#dir = dir
@@ -21,13 +21,13 @@ export class OwnIdentity {
     this.#logger = logger
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_STOPPED before it is known */
+  /** @throws {SkeinError} ERR_SKEIN_STOPPED before the identity is loaded */
   get now(): StoredIdentity {
     if (this.#now === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer is not started', { what: 'peer' })
     return this.#now
   }
 
-  /** From now on; not saved yet. */
+  /** Changes the identity in memory only. */
   set now(identity: StoredIdentity) {
     this.#now = identity
   }
@@ -35,7 +35,7 @@ export class OwnIdentity {
   async save(): Promise<void> {
     const dir = this.#dir()
     if (dir === undefined) return
-    // One write at a time: both use the same temporary file.
+    // Writes are serialized because they share one temporary file.
     this.#saving = this.#saving
       .catch(() => undefined)
       .then(this.#checkDir)
@@ -43,19 +43,19 @@ export class OwnIdentity {
     await this.#saving
   }
 
-  /** From now on, and at the next start. */
+  /** Changes the identity and saves it. */
   async keep(identity: StoredIdentity): Promise<void> {
     this.#now = identity
     await this.save()
   }
 
-  /** Kept on disk: after all peers were down at once, this is how a worker finds them. */
+  /** Saves the managers' addresses, so that a worker finds them after the whole cluster was down. */
   heardManagers(managers: readonly ManagerAddress[]): void {
     if (managers.length === 0 || JSON.stringify(managers) === JSON.stringify(this.now.managers)) return
     this.#keepSoon({ ...this.now, managers: managers.map(({ node, address }) => ({ node, address })) })
   }
 
-  /** Kept on disk: an older release would apply what the cluster writes from now on to other tables. */
+  /** Saves the cluster's level, so that older releases refuse this directory. They would apply new commands differently. */
   levelIs(level: number): void {
     if (this.now.format < level) this.#keepSoon({ ...this.now, format: level })
   }
@@ -66,7 +66,7 @@ export class OwnIdentity {
     )
   }
 
-  /** Resolves when nothing is being written; what failed was said to whoever asked for it. */
+  /** Waits for pending writes, so that the next process can use the directory. `save` reports errors to its own caller. */
   async settled(): Promise<void> {
     await this.#saving.catch(() => undefined)
   }

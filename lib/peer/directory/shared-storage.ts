@@ -1,6 +1,6 @@
 import type { Storage } from '../../storage/index.js'
 
-/** A storage for one of several owners: closing it closes nothing, since the peer closes the one below after all of them. */
+/** A view of `storage` whose `close` does nothing. The peer closes the real storage after all its users have stopped. */
 export function shared(storage: Storage): Storage {
   return {
     get: (key) => storage.get(key),

@@ -7,9 +7,14 @@ import { releaseLevel, releaseVersion } from '../../base/version.js'
 import { diskFull, writeWhole } from '../../storage/index.js'
 
 /**
- * What lies where in a peer's directory:
- * `identity.json` who this peer is · `keys.json` its key and certificate (0600; sealed when there is a passphrase) · `db/` applied state and the agent's tasks (its lock is the directory's lock) ·
- * `raft/` log and snapshots of a manager · `members` who was in, for the next start · `tasks/` logs of tasks · `control.json` how the CLI reaches the running peer (0600).
+ * The layout of a peer's directory:
+ * - `identity.json`: node id, name, role and known managers
+ * - `keys.json`: key and certificate (0600; sealed if there is a passphrase)
+ * - `db/`: the applied index and the agent's tasks; its lock also locks the directory
+ * - `raft/`: a manager's log and snapshots
+ * - `members`: the last known member list
+ * - `tasks/`: task logs
+ * - `control.json`: how the CLI reaches the running peer (0600)
  */
 export interface StateDir {
   readonly path: string
@@ -21,7 +26,7 @@ export interface StateDir {
 
 const manager = v.object({ node: v.string(), address: v.string() })
 
-/** Release 0.1.0 opens format 1 alone, and quotes any other in its refusal: so the format says what to do. */
+/** Release 0.1.0 opens only format 1 and quotes any other value in its error, so the value includes the remedy. */
 function writeFormat(level: number): number | string {
   return level === 1 ? 1 : `${level}: start it with skein ${releaseVersion} or newer`
 }
@@ -33,7 +38,7 @@ function readFormat(format: number | string): number {
 const identitySchema = v.object({
   /** The highest level (`model/level`) that the cluster had when a manager ran here. */
   format: v.pipe(v.union([v.number(), v.string()]), v.transform(readFormat), v.safeInteger(), v.minValue(1)),
-  /** '' until a newcomer was taken in. */
+  /** '' until the node has joined. */
   cluster: v.string(),
   node: v.string(),
   name: v.string(),
@@ -43,23 +48,23 @@ const identitySchema = v.object({
   founding: v.optional(v.boolean()),
   /** True once this manager has taken part in raft: from then on its log must be there. */
   hasLog: v.optional(v.boolean()),
-  /** True until a manager has taken this newcomer in; a crash before that asks again under the same node id. */
+  /** True until a manager has admitted this node. After a crash the node retries under the same id. */
   joining: v.optional(v.boolean()),
   address: v.string(),
-  /** True once it is to be drained for a stop alone: the next start takes that back, unless an operator has drained it too. */
+  /** True if the node drained itself in order to stop. The next start undoes that, unless an operator also drained it. */
   draining: v.optional(v.boolean()),
-  /** Number of this start: higher each time. What it says in it replaces what it said before. */
+  /** Increases with every start. State announced in a higher epoch replaces state from a lower one. */
   epoch: v.optional(v.pipe(v.number(), v.safeInteger()), 0),
   managers: v.array(manager),
 })
 
-/** Who this peer is, kept across restarts. */
+/** This peer's identity, kept across restarts. */
 export type StoredIdentity = v.InferOutput<typeof identitySchema>
 
-/** Members tell each other of it in 32 bits; past this, in the year 2097, only a clock is wrong. */
+/** Epochs have 32 bits on the wire. A larger value (about the year 2097) can only come from a wrong clock. */
 const epochMax = 4_000_000_000
 
-/** Above every earlier start, also after the directory was lost or the wall clock set back; a second is the shortest start. */
+/** An epoch above all earlier ones, even if the directory was lost or the clock set back. Assumes one start a second at most. */
 export function nextEpoch(last: number | undefined, wallMs: number): number {
   const known = [last ?? 0, Math.floor(wallMs / 1_000) - 1].filter((each) => each < epochMax)
   return Math.max(0, ...known) + 1
@@ -76,7 +81,7 @@ export async function openStateDir(path: string): Promise<StateDir> {
   return stateDirAt(path)
 }
 
-/** What would lie where in this directory. */
+/** Computes the paths without touching the disk. */
 export function stateDirAt(path: string): StateDir {
   return { path, db: join(path, 'db'), raft: join(path, 'raft'), tasks: join(path, 'tasks'), members: join(path, 'members') }
 }
@@ -102,7 +107,7 @@ export async function readIdentity(dir: StateDir): Promise<StoredIdentity | unde
       { cause },
     )
   }
-  const words = `dir ${dir.path}: a newer release has used it; this one is ${releaseVersion}. Start the newer release again: what its cluster has written since no older one understands`
+  const words = `dir ${dir.path}: a newer release has used it; this one is ${releaseVersion}. Start the newer release again: older releases cannot read what the cluster has written since`
   throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: dir.path })
 }
 
@@ -125,7 +130,7 @@ export async function refuseLostLog({ path, raft }: StateDir, { hasLog, name }: 
   const file = join(raft, 'log')
   const isThere = await access(file).then(
     () => true,
-    () => false, // why it cannot be read is said by who opens it
+    () => false, // opening the log reports the actual error
   )
   if (isThere || hasLog !== true) return
   throw new SkeinError(
@@ -136,7 +141,7 @@ export async function refuseLostLog({ path, raft }: StateDir, { hasLog, name }: 
   )
 }
 
-/** For a peer that is no manager any more: nothing can take part in raft under its old id again. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
+/** Deletes a former manager's log, so that its old raft id cannot be used again. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
 export async function removeRaftDir(dir: StateDir): Promise<void> {
   try {
     await rm(dir.raft, { recursive: true, force: true })
@@ -145,7 +150,7 @@ export async function removeRaftDir(dir: StateDir): Promise<void> {
   }
 }
 
-/** Not node's own recursive mkdir: where the system denies that the path exists (/proc), that one tries again for ever. */
+/** Replaces Node's recursive mkdir, which loops forever if mkdir gives ENOENT under an existing parent (as in /proc). */
 async function makeDirectories(path: string): Promise<void> {
   try {
     await mkdir(path, { mode: 0o700 })
@@ -155,7 +160,7 @@ async function makeDirectories(path: string): Promise<void> {
     const parent = dirname(path)
     const parentIsThere = await stat(parent).then(
       () => true,
-      () => false, // then it is made first, and says itself why it cannot be
+      () => false, // creating the parent reports the actual error
     )
     if (code !== 'ENOENT' || parentIsThere) throw error
     await makeDirectories(parent)
@@ -163,7 +168,7 @@ async function makeDirectories(path: string): Promise<void> {
   }
 }
 
-/** An error of the file system, as said of the directory. */
+/** Wraps a file system error with the directory's path and a remedy. */
 export function unusable({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
   const words = `dir ${path}: ${messageOf(cause)}; give a directory this user can write, or make this one writable`
   return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: path }, { cause })

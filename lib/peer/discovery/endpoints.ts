@@ -1,10 +1,10 @@
-/** Where services answer, as this process can see: rows of networks, merged by task, with a verdict on each. */
+/** This process's view of service endpoints: the gossip rows of all networks, merged by task and marked eligible or not. */
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints } from '../../api/types.js'
 import { deferred } from '../../base/deferred.js'
 import { parseTaskId } from '../../model/task.js'
 import type { HeldRow, NetworkGossip, RowRef } from './network-gossip.js'
 
-/** Of so many changed tasks a slow reader is told one by one; past it all are looked at. */
+/** Changed tasks tracked for a slow watcher. Beyond this number the watcher compares all endpoints. */
 const changedMax = 1_024
 
 type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
@@ -45,7 +45,7 @@ export class PeerEndpoints implements Endpoints {
     const told = new Map<string, Endpoint>()
     let woken = deferred()
     const wake = (): void => woken.resolve()
-    // What may be other than told: a few tasks, or, to begin with, everything.
+    // Tasks that may have changed since the last yield.
     let changed: Map<string, RowRef> | 'all' = 'all'
     const unobserve = this.#networks.observe((row) => {
       if (row === undefined || (changed !== 'all' && changed.size >= changedMax)) changed = 'all'
@@ -88,7 +88,7 @@ function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row
   return service === undefined || service === serviceId || service === row.value.serviceName
 }
 
-/** A task on several networks says the same in each; where one lags behind, the more careful word counts. */
+/** Merges the rows of a task that is on several networks. If they disagree, draining and ineligible win. */
 function merged(
   other: Endpoint | undefined,
   { network, owner, task, value: { serviceName, host, ports, state } }: HeldRow,
@@ -111,7 +111,7 @@ function merged(
   }
 }
 
-/** What is other than told, which is then told; `present` is all there is of those in `looked`. */
+/** Returns how `present` differs from `told`, and updates `told`. Entries of `looked` missing from `present` are removals. */
 function differences(
   told: Map<string, Endpoint>,
   present: readonly Endpoint[],

@@ -1,4 +1,4 @@
-/** Which nodes belong to which networks by what raft says: a manager's own tables, followed change by change. */
+/** Tracks which nodes belong to which networks, incrementally from a manager's replicated tables. */
 import { isTerminal, type Task } from '../../model/task.js'
 import type { Change } from '../../store/changes.js'
 import type { View } from '../../store/view.js'
@@ -8,19 +8,19 @@ interface Attachment {
   readonly networks: readonly string[]
 }
 
-/** By which clock a parting was a short while ago, and how long that is. */
+/** The clock and time window for `hasLeftLately`. */
 export interface Lately {
   nowMs(): number
   readonly forMs: number
 }
 
-/** A node belongs to a network exactly while a task of it is given to the node and has not ended. */
+/** A node belongs to a network exactly while it is assigned an unfinished task on that network. */
 export class Attachments {
   /** By task handle. */
   readonly #byTask = new Map<number, Attachment>()
-  /** Network → node → its tasks there. */
+  /** Network → node → number of tasks. */
   readonly #counts = new Map<string, Map<string, number>>()
-  /** Network and node → when it left, the latest last; of those that left within `lately`. */
+  /** Network and node → when the node left, oldest first. Entries expire after `lately.forMs`. */
   readonly #partings = new Map<string, number>()
   readonly #lately: Lately
 
@@ -39,12 +39,11 @@ export class Attachments {
     return leftAtMs !== undefined && nowMs() - leftAtMs < forMs
   }
 
-  /** Nodes of a network. */
   nodes(network: string): Iterable<string> {
     return this.#counts.get(network)?.keys() ?? []
   }
 
-  /** Everything anew. */
+  /** Rebuilds the index from `view`. */
   reset(view: View): void {
     this.#byTask.clear()
     this.#counts.clear()
@@ -52,21 +51,21 @@ export class Attachments {
     for (const task of view.tasks()) this.#put(view, task.handle, task)
   }
 
-  /** Says whether a node came to a network or left one. */
+  /** Applies the changes. Returns true if a node joined or left a network. */
   follow(view: View, changes: readonly Change[]): boolean {
-    let isNews = false
+    let hasChanged = false
     for (const change of changes) {
       if (change.kind !== 'task') continue
       const { handle } = change.type === 'set' ? change.object : change.was
-      if (this.#put(view, handle, change.type === 'set' ? change.object : undefined)) isNews = true
+      if (this.#put(view, handle, change.type === 'set' ? change.object : undefined)) hasChanged = true
     }
-    return isNews
+    return hasChanged
   }
 
   #put(view: View, handle: number, task: Task | undefined): boolean {
     const was = this.#byTask.get(handle)
     const now = task && attachmentOf(view, task)
-    // A task keeps its node and its spec: only whether it counts can change.
+    // A task's node and spec never change, so its attachment can only appear or disappear.
     if ((was === undefined) === (now === undefined)) return false
     if (now === undefined) this.#byTask.delete(handle)
     else this.#byTask.set(handle, now)

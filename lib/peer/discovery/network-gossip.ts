@@ -1,7 +1,7 @@
 /**
- * The endpoint rows of networks as this peer takes part in them: one scope of gossip for each network. Managers hold all of them and
- * pass on what owners say; a worker reads those its tasks are on. Who belongs to a network is raft's to say, and managers act on it:
- * they tell nobody else, hear nobody else, and take away what a node that left did not.
+ * Gossips endpoint rows, with one scope for each network. Managers hold and relay all scopes; a worker reads the scopes of its
+ * own tasks. The replicated tables decide which nodes belong to a network. Managers exchange rows only with those nodes, and
+ * retract rows that a departed node left behind.
  */
 import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../api/endpoint-rows.js'
 import type { Clock } from '../../base/clock.js'
@@ -21,7 +21,7 @@ export interface NetworkGossipOptions {
   readonly gossip: Gossip
   readonly pool: Pick<LinkPool, 'link'>
   readonly clock: Clock
-  /** Managers as last heard of. */
+  /** The last known managers. */
   managers(): readonly string[]
 }
 
@@ -34,7 +34,7 @@ export interface HeldRow {
   readonly value: EndpointRow
 }
 
-/** What one node says of one task, on whichever networks. */
+/** Identifies the rows of one task on one node, across networks. */
 export interface RowRef {
   readonly owner: string
   readonly task: string
@@ -53,35 +53,35 @@ interface Authority {
   isLeading(): boolean
 }
 
-/** Links and attachments that change together are looked at together. */
+/** Delay that batches changes of links and attachments. */
 const meetAfterMs = 50
-/** How often it is looked whom nobody knows any more. */
+/** Interval between sweeps for nodes that membership has forgotten. */
 const forgetMs = 60_000
-/** How long a worker whose last task on a network ended still says so, and is heard. */
+/** How long a worker may still gossip its deletions after its last task on a network has ended. */
 const lingerMs = 5_000
 
-/** Room between the epochs of two starts of a process. */
+/** Gossip epochs reserved for each start of a process. */
 const livesPerStart = 2 ** 16
 
 type Members = Pick<PeerMembership, 'member' | 'presentStart' | 'observe' | 'members'>
 
-/** Epoch that a process begins to gossip with, by the number of its start: so rows show of which start they are. */
+/** The first gossip epoch of a given start. A row's epoch thus shows which start wrote it. */
 export function firstLifeOf(start: number): number {
   return start * livesPerStart
 }
 
 export class NetworkGossip implements EndpointSink {
   readonly #o: NetworkGossipOptions
-  /** By id. */
+  /** By network id. */
   readonly #joined = new Map<string, Joined>()
   readonly #observers = new Set<(row: RowRef | undefined) => void>()
-  /** Of owners that are not simply alive. */
-  readonly #standings = new Map<string, OwnerState>()
+  /** The states of owners that failed, left or were removed. */
+  readonly #ownerStates = new Map<string, OwnerState>()
   readonly #removed = new Set<string>()
-  /** Networks of own tasks, by id. */
+  /** Ids of the networks that this node's tasks use. */
   readonly #own = new Set<string>()
   #role: NodeRole
-  /** Network and node, of nodes that the last look found with rows on a network they do not belong to. */
+  /** Network and node pairs in which, at the last `look`, the node had rows without belonging to the network. */
   #strays: ReadonlySet<string> = new Set()
   #authority: Authority | undefined
   #members: Members | undefined
@@ -94,7 +94,7 @@ export class NetworkGossip implements EndpointSink {
     this.#role = options.role
   }
 
-  /** A manager holds every network's rows, as soon as it follows the store; a worker those its own tasks are on. */
+  /** A manager holds the rows of every network once it follows the store. A worker holds only its own tasks' networks. */
   become(role: NodeRole): void {
     if (role === this.#role) return
     this.#role = role
@@ -111,20 +111,23 @@ export class NetworkGossip implements EndpointSink {
     for (const { cancelLeave } of this.#joined.values()) cancelLeave?.()
   }
 
-  /** Whether a node may speak of an owner in a network's scope: managers of everybody, members of the network of themselves. */
+  /** Whether `from` may send rows of `owner`. Managers may send any rows; a network's members only their own. */
   accepts(scope: string, from: string, owner: string): boolean {
     if (this.#role === 'worker' || this.#isManager(from)) return true
     if (from !== owner) return false
-    // A node that has just left still has to say that its rows are gone; what it says later could outbid every retraction.
+    // A node that just left must still be able to delete its rows. Later writes are refused: they could override any retraction.
     return this.#belongs(scope, owner) || (this.#hasLeftLately(scope, owner) && this.#o.gossip.holds(scope, owner))
   }
 
-  /** Whether a node may be told of an owner in a network's scope. */
+  /** Whether rows of `owner` in this scope may be sent to `to`. */
   tells(scope: string, to: string, owner: string): boolean {
     return this.#role === 'worker' || to === owner || this.#isManager(to) || this.#belongs(scope, to)
   }
 
-  /** A manager goes by raft: all networks there are, and who belongs to which. `isLeading`: its tables are those that count. Returns how to end it. */
+  /**
+   * On a manager, takes networks and their members from the store. Returns an unsubscribe function.
+   * @param isLeading whether this manager's tables are authoritative
+   */
   followStore(store: Authority['store'], isLeading: () => boolean): () => void {
     const lately = { nowMs: () => this.#o.clock.now(), forMs: lingerMs }
     const authority: Authority = { store, attachments: new Attachments(lately), isLeading }
@@ -132,12 +135,12 @@ export class NetworkGossip implements EndpointSink {
     const reset = (): void => {
       authority.attachments.reset(store.view())
       this.#holdAll()
-      for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#standings.has(id)) this.#judge(id)
+      for (const { id, state } of store.view().nodes()) if (state === 'down' || this.#ownerStates.has(id)) this.#judge(id)
       this.meetSoon()
       this.#tell()
     }
     const unlisten = store.onChange((changes) => {
-      // None at all: a snapshot replaced everything.
+      // An empty list means that a snapshot replaced all tables.
       if (changes.length === 0) return reset()
       if (changes.some(({ kind }) => kind === 'network')) this.#holdAll()
       if (authority.attachments.follow(store.view(), changes)) this.meetSoon()
@@ -145,7 +148,7 @@ export class NetworkGossip implements EndpointSink {
         if (change.kind === 'node') this.#judge(change.type === 'set' ? change.object.id : change.was.id)
         if (change.kind === 'task') this.#tellOf(change.type === 'set' ? change.object : change.was)
       }
-      // What else is written, keys above all, has no say in `isUsable`: a spec never changes.
+      // Other writes, such as key-value updates, cannot affect `isUsable`. Specs are immutable.
       if (changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) this.#tell()
     })
     reset()
@@ -153,8 +156,8 @@ export class NetworkGossip implements EndpointSink {
       unlisten()
       if (this.#authority !== authority) return
       this.#authority = undefined
-      // Who is down was raft's word alone, which this peer hears no longer.
-      for (const owner of [...this.#standings.keys()]) this.#judge(owner)
+      // Only the store marked nodes as down, so evaluate them again without it.
+      for (const owner of [...this.#ownerStates.keys()]) this.#judge(owner)
       this.#tell()
     }
   }
@@ -171,7 +174,7 @@ export class NetworkGossip implements EndpointSink {
     this.#tell()
   }
 
-  /** These were removed from the cluster: all there are. */
+  /** Takes the complete list of nodes that were removed from the cluster. */
   remove(nodes: readonly string[]): void {
     const named = new Set(nodes)
     for (const node of this.#removed) {
@@ -210,7 +213,7 @@ export class NetworkGossip implements EndpointSink {
     this.#joined.get(network.id)?.table.delete(task)
   }
 
-  /** Everything shown here: on a worker of the networks it is on, on a manager of all. */
+  /** All visible rows: a worker sees its own networks, a manager sees all. */
   *rows(): Generator<HeldRow, void> {
     for (const { ref, table } of this.#joined.values()) {
       for (const { owner, key, value } of table.rows())
@@ -219,13 +222,13 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /**
-   * Whether new connections may go where this row says: the node is alive by what members say, nothing less, and to a manager its own
-   * tables say the same of task, service and network.
+   * Whether this endpoint may receive new connections. Its node must be alive and not suspected. On a manager, the tables must
+   * also confirm the task, service and network.
    */
   isUsable({ network, owner, task, value: { serviceName } }: HeldRow): boolean {
     if (owner !== this.#o.node && this.#members?.member(owner)?.state !== 'alive') return false
     const view = this.#authority?.store.view()
-    // Of a manager that has just become one they are empty until its log has arrived.
+    // A newly promoted manager has empty tables until it has received the log.
     if (view?.cluster === undefined) return true
     const record = view.taskById(task)
     if (record?.node !== owner || record.desired !== 'running' || view.node(owner)?.state === 'down') return false
@@ -233,7 +236,7 @@ export class NetworkGossip implements EndpointSink {
     return spec?.name === serviceName && spec.task.networks.some(({ id }) => id === network.id)
   }
 
-  /** Of one task on one node: at most one for each network. */
+  /** The rows of one task on one node, at most one for each network. */
   *rowsOf({ owner, task }: RowRef): Generator<HeldRow, void> {
     for (const { ref, table } of this.#joined.values()) {
       const value = table.get(owner, task)
@@ -242,9 +245,9 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /**
-   * Whether what is held of an owner in a network is of its present start. Managers pass on the rows of the dead too, so that everybody has
-   * them when one is back; but members tell no newcomer of the dead: whom they do not know is not here. What a process said before it was
-   * started again does not count until it says it anew.
+   * Whether the owner is a current member and its rows come from its current start. Rows from before a restart do not count.
+   * Managers also relay the rows of dead nodes, in case they return. Membership does not report dead nodes to a new member, so an
+   * unknown owner counts as absent.
    */
   #isPresent(network: NetworkRef, owner: string): boolean {
     if (owner === this.#o.node) return true
@@ -252,13 +255,16 @@ export class NetworkGossip implements EndpointSink {
     return start !== undefined && (this.#o.gossip.lifeOf(scopeOf(network), owner) ?? 0) >= firstLifeOf(start)
   }
 
-  /** Calls back when `rows` or `isUsable` may answer otherwise than before, with the only task it may be about; returns how to stop that. */
+  /**
+   * Calls back when `rows` or `isUsable` may have changed, naming the task if only one is affected. Returns an unsubscribe
+   * function.
+   */
   observe(changed: (row: RowRef | undefined) => void): () => void {
     this.#observers.add(changed)
     return () => this.#observers.delete(changed)
   }
 
-  /** Links or attachments changed. */
+  /** Schedules an update of gossip partners and readers. Call when links or attachments change. */
   meetSoon(): void {
     this.#cancelMeet ??= this.#o.clock.after(meetAfterMs, () => this.#meetAll())
   }
@@ -270,8 +276,8 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /**
-   * To be called about every second: rows of nodes that do not belong to a network, twice in a row, are taken away by the leader; and
-   * those that only readers still have, because all managers forgot them, at once.
+   * Call about once a second. The leader retracts the rows of a node found outside their network twice in a row. Such rows are
+   * retracted at once if all managers forgot them and only readers still hold them.
    */
   look(): void {
     const { gossip, node } = this.#o
@@ -288,43 +294,46 @@ export class NetworkGossip implements EndpointSink {
         }
         for (const [owner, epoch] of gossip.takeClaims(scope)) {
           if (owner === node || authority.attachments.has(ref.id, owner)) continue
-          // Of a node that raft does not know, nothing is kept either.
+          // Store no retraction for a node that is not in the tables.
           if (authority.store.view().node(owner) !== undefined) gossip.retract(scope, owner, epoch)
         }
       }
     }
     this.#strays = strays
-    // Members may have heard of a later start of this process than there was, and outbid it.
+    // Membership may have raised this node's epoch to refute a rumour with a higher one.
     gossip.startedAs(firstLifeOf(this.#members?.presentStart(node) ?? 0))
     this.#forgetUnknown()
-    this.#meetAll() // at once: being woken again for it costs more
+    this.#meetAll() // cheaper now than from another timer
   }
 
-  /** Members forget the failed and the left after a day; so is it forgotten here what was concluded of them, as soon as nothing is hidden for it. */
+  /** Membership forgets failed and departed nodes after a day. Drop their state here too, once no scope hides their rows. */
   #forgetUnknown(): void {
     const { clock, gossip } = this.#o
     const nowMs = clock.now()
     if (this.#members === undefined || nowMs - this.#forgotAtMs < forgetMs) return
     this.#forgotAtMs = nowMs
-    for (const owner of this.#standings.keys()) {
-      if (this.#members.member(owner) !== undefined || this.#standingOf(owner) !== 'alive') continue
+    for (const owner of this.#ownerStates.keys()) {
+      if (this.#members.member(owner) !== undefined || this.#stateOf(owner) !== 'alive') continue
       const isHidden = [...this.#joined.values()].some(({ ref }) => gossip.hides(scopeOf(ref), owner))
-      if (!isHidden) this.#standings.delete(owner)
+      if (!isHidden) this.#ownerStates.delete(owner)
     }
     for (const { ref } of this.#joined.values()) this.#hideUnknown(scopeOf(ref), this.#members)
   }
 
-  /** Rows of whom members never knew to be here are kept no longer than those of the failed: others forget them, and would be asked for them again and again. */
+  /**
+   * Marks owners unknown to membership as failed, so that their rows expire. Otherwise this node would keep requesting rows that
+   * other nodes have forgotten.
+   */
   #hideUnknown(scope: string, members: Members): void {
     const { gossip, node } = this.#o
     for (const owner of gossip.known(scope)) {
       if (owner === node || members.presentStart(owner) !== undefined || gossip.hides(scope, owner)) continue
-      this.#standings.set(owner, 'failed')
+      this.#ownerStates.set(owner, 'failed')
       gossip.standing(owner, 'failed', scope)
     }
   }
 
-  /** Networks there are; and those of own tasks, which this manager's tables may not know yet, or not any more. */
+  /** Holds every network in the store, plus the networks of local tasks, which the tables may lack. */
   #holdAll(): void {
     if (this.#authority === undefined) return
     const networks = [...this.#authority.store.view().networks()]
@@ -348,7 +357,7 @@ export class NetworkGossip implements EndpointSink {
     const joined: Joined = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
     this.#joined.set(network.id, joined)
     table.observe(({ owner, key }) => this.#tell({ owner, task: key }))
-    for (const [owner, standing] of this.#standings) gossip.standing(owner, standing, scope)
+    for (const [owner, standing] of this.#ownerStates) gossip.standing(owner, standing, scope)
     this.#meet(joined.ref)
     return joined
   }
@@ -388,15 +397,15 @@ export class NetworkGossip implements EndpointSink {
 
   #judge(owner: string): void {
     if (owner === this.#o.node) return
-    const standing = this.#standingOf(owner)
-    // Of whom nothing is known scopes are told too that it is alive: what it said before it was forgotten may be refused there.
-    if (this.#standings.get(owner) === standing) return
-    if (standing === 'alive') this.#standings.delete(owner)
-    else this.#standings.set(owner, standing)
+    const standing = this.#stateOf(owner)
+    // 'alive' is never stored, so it is always passed on: a scope may still be refusing the rows of a forgotten owner.
+    if (this.#ownerStates.get(owner) === standing) return
+    if (standing === 'alive') this.#ownerStates.delete(owner)
+    else this.#ownerStates.set(owner, standing)
     for (const { ref } of this.#joined.values()) this.#o.gossip.standing(owner, standing, scopeOf(ref))
   }
 
-  #standingOf(owner: string): OwnerState {
+  #stateOf(owner: string): OwnerState {
     if (this.#removed.has(owner)) return 'removed'
     const said = this.#members?.member(owner)?.state
     if (said === 'left' || said === 'failed') return said

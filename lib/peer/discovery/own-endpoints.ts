@@ -1,28 +1,28 @@
-/** What this node's own tasks mean for networks: to which it belongs, and what it says in each. */
+/** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
 import type { TaskWitness } from '../../agent/index.js'
 import { type EndpointRow, endpointRowOf, hostOf } from '../../api/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../api/session.js'
 import type { NetworkRef } from '../../model/network.js'
 import { isTerminal } from '../../model/task.js'
 
-/** Carries it out. */
+/** Receives the resulting changes. */
 export interface EndpointSink {
-  /** The first task of this network is here. */
+  /** Called for the first local task on a network. */
   attach(network: NetworkRef): void
-  /** The last one has ended; rows that are left were deleted before. Said too of a network whose task a restart found ended. */
+  /** Called after the network's last local task has ended and its rows are deleted, or when a restart finds that task ended. */
   detach(network: NetworkRef): void
   set(network: NetworkRef, task: string, row: EndpointRow): void
   delete(network: NetworkRef, task: string): void
 }
 
-/** A node belongs to a network exactly while a task of it is here that has not ended. */
+/** A node belongs to a network exactly while it has an unfinished task on that network. */
 export class OwnEndpoints implements TaskWitness {
   readonly #sink: EndpointSink
   /** host:port that this peer advertises. */
   #address: string
   /** Tasks that have not ended, with their networks. */
   readonly #live = new Map<string, readonly NetworkRef[]>()
-  /** What was last said of those. */
+  /** The row last published for each live task. */
   readonly #rows = new Map<string, EndpointRow>()
   /** Tasks that have ended and are not forgotten. */
   readonly #over = new Set<string>()
@@ -39,7 +39,7 @@ export class OwnEndpoints implements TaskWitness {
       if (this.#over.has(task.id)) return
       this.#over.add(task.id)
       if (this.#live.has(task.id)) this.#end(task.id)
-      // Never seen alive: an earlier run of this process may have said that it is.
+      // This process never saw the task alive, but a previous run may have published it.
       else for (const network of networks) if (!this.#tasksOn.has(network.id)) this.#sink.detach(network)
       return
     }
@@ -51,7 +51,7 @@ export class OwnEndpoints implements TaskWitness {
     if (row !== undefined) this.#say(task.id, row)
   }
 
-  /** The tasks here are to be reached at this peer's new address. */
+  /** Republishes all rows with this peer's new address. */
   moved(address: string): void {
     this.#address = address
     for (const [id, row] of [...this.#rows]) this.#say(id, { ...row, host: hostOf(address) })

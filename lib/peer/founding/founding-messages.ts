@@ -1,4 +1,4 @@
-/** What processes that found a cluster together say to each other, and what they keep. */
+/** The messages and persistent state of processes that found a cluster together. */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import type { Access } from '../../model/access.js'
@@ -8,14 +8,14 @@ import { mapOf } from '../../model/validate.js'
 import { decode, encode } from '../../wire/index.js'
 import type { Answer, FoundingMemory, Question } from './paxos.js'
 
-/** One of those who meet, with what its record will say. */
+/** A participant in the founding, with the fields of its future node record. */
 export interface Person {
   readonly id: string
   readonly name: string
   readonly address: string
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** It has no directory; left out otherwise. Release 0.1.0 sends none, and passes none on. */
+  /** True for a peer without a directory, otherwise omitted. Release 0.1.0 neither sends nor forwards this field. */
   readonly isEphemeral?: boolean
   /** SPKI. */
   readonly publicKey: Uint8Array
@@ -28,7 +28,7 @@ export interface FirstMember extends Omit<Person, 'publicKey'> {
   readonly certificate: Uint8Array
 }
 
-/** The whole beginning of a cluster. Whoever knows it can write the first records. */
+/** The initial state of a cluster. Any founder that has it can write the first records. */
 export interface Beginning {
   readonly cluster: string
   readonly dataKey: Uint8Array
@@ -37,11 +37,11 @@ export interface Beginning {
 }
 
 export interface MeetRequest {
-  /** Of the founding token: said only to somebody whose certificate the token's root has issued. */
+  /** The founding token's secret. It is sent only to peers certified by the token's root. */
   readonly secret: string
   readonly expect: number
   readonly from: Person
-  /** Addresses of everybody else it knows. */
+  /** Addresses of the participants that the sender knows. */
   readonly known: readonly string[]
   readonly question: Question<Uint8Array>
 }
@@ -52,14 +52,14 @@ export interface MeetAnswer {
   readonly answer: Answer<Uint8Array>
 }
 
-/** A beginning of the largest cluster that can be founded at once takes a tenth of it. */
+/** Size limit in bytes of the encoded initial state. The largest possible founding needs a tenth of it. */
 const valueMax = 256 * 1024
 const bytes = (max: number) =>
   v.pipe(
     v.instance(Uint8Array),
     v.check((value) => value.length <= max, `at most ${max} bytes`),
   )
-/** Of the first records nothing may be refused: there would be no cluster. */
+/** Applies the store's own validation early: if the first records were rejected, there would be no cluster. */
 function passes(check: (value: unknown) => unknown, value: unknown): boolean {
   try {
     check(value)
@@ -125,7 +125,7 @@ const beginningSchema = v.object({
   }),
   members: v.pipe(v.array(v.object({ ...attendee, raftId: v.pipe(v.number(), v.safeInteger()), certificate })), v.minLength(1)),
 })
-/** `root` says of which token: a promise made under another one binds nobody. */
+/** `root` identifies the token. A Paxos promise made under another token is not binding. */
 const memorySchema = v.object({ root: v.string(), promised: ballot, accepted: v.nullish(accepted), decided: v.boolean() })
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
@@ -156,13 +156,13 @@ export function packMemory(root: string, memory: FoundingMemory<Uint8Array>): Ui
   return encode({ root, ...memory })
 }
 
-/** Undefined for a memory of another token. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+/** Undefined if the state was saved under another token. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readMemory(root: string, packed: Uint8Array): FoundingMemory<Uint8Array> | undefined {
   const { root: its, accepted, ...rest } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
   return its === root ? { ...rest, accepted: accepted ?? undefined } : undefined
 }
 
-/** The beginning that was chosen, if one is known to be. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+/** The chosen initial state; undefined if no decision is known. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readDecided(packed: Uint8Array): Beginning | undefined {
   const { decided, accepted } = read('the memory of a founding', memorySchema, decode(packed, 2 * valueMax))
   return decided && accepted ? readBeginning(accepted.value) : undefined

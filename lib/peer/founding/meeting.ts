@@ -1,4 +1,4 @@
-/** Carries out a founding by several: asks who is there, and does what the core says. */
+/** Runs a founding by several peers: discovers the participants and carries out the effects of the Paxos core. */
 
 import { randomBytes } from 'node:crypto'
 import { backoffMs } from '../../base/backoff.js'
@@ -37,19 +37,19 @@ import {
   readMeetRequest,
   readMemory,
 } from './founding-messages.js'
-import { FoundingHindrances, otherNumberWords } from './obstacles.js'
+import { FoundingObstacles, otherNumberWords } from './obstacles.js'
 import { type Answer, type Attendee, type Effects, FoundingCore, type Outcome, type Question } from './paxos.js'
 
-/** A founding token's seed is there. */
+/** A join token that includes the seed of the founding root. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
 
 export interface MeetingWorld {
   readonly token: FoundingToken
-  /** How many found it. */
+  /** The number of founders. */
   readonly expect: number
   readonly self: Person
   readonly seeds: Seeds
-  /** What an earlier start kept. */
+  /** Paxos state saved by a previous run. */
   readonly memory: Uint8Array | undefined
   /** Durable when it resolves. */
   save(memory: Uint8Array): Promise<void>
@@ -60,31 +60,31 @@ export interface MeetingWorld {
   readonly signal: AbortSignal
 }
 
-/** How the founding ended for this process: as one of the first, or as one who joins. */
+/** How the founding ended for this process: it learned the initial state, or the cluster already exists. */
 export type MeetingEnd =
   | { readonly type: 'decided'; readonly beginning: Beginning }
-  /** The cluster is there; who is in it was heard of at these addresses, or at those of the join string. */
+  /** The cluster exists. Its members may be at these addresses or at those in the join string. */
   | { readonly type: 'founded'; readonly addresses: readonly string[] }
 
 const callMs = 3_000
 const [roundMinMs, roundMaxMs] = [200, 1_000]
 const meetingCertificateMs = 365 * 86_400_000
-/** `detail.what` of the refusal of who was given another number. */
+/** `detail.what` of the error sent to a peer with a different `expect`. */
 const otherNumber = 'expect'
 
-/** A meeting of those who found a cluster together. */
+/** One process's participation in founding a cluster. */
 export class Meeting {
   readonly #world: MeetingWorld
   readonly #core: FoundingCore<Uint8Array>
   readonly #pool: LinkPool
   readonly #people = new Map<string, Person>()
-  /** Where somebody is known to be, or to have been. */
+  /** Current and past addresses of participants. */
   readonly #addresses = new Set<string>()
   readonly #asking = new Set<string>()
-  readonly #hindrances: FoundingHindrances
+  readonly #obstacles: FoundingObstacles
   readonly #end: Deferred<Outcome<Uint8Array>> = deferred<Outcome<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
-  #news: Deferred<void> = deferred()
+  #nextRound: Deferred<void> = deferred()
 
   constructor(world: MeetingWorld) {
     const { token, self, expect, random, clock, memory } = world
@@ -93,21 +93,21 @@ export class Meeting {
     const kept = memory && readMemory(token.root, memory)
     this.#core = new FoundingCore({ id, name, address }, expect, random, kept)
     this.#people.set(id, self)
-    this.#hindrances = new FoundingHindrances(name, expect)
+    this.#obstacles = new FoundingObstacles(name, expect)
     const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
     this.#pool = clientPool(credentials, { clock, random })
   }
 
-  /** Who is here, who is not, and why: for people. */
+  /** A log line that lists present and missing participants, with reasons. */
   get progress(): string {
     const present = this.#core.present(this.#world.clock.now())
-    return this.#hindrances.describe(present)
+    return this.#obstacles.describe(present)
   }
 
   /**
-   * Resolves when the cluster's beginning is known, or that it is there already.
-   * @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS (another founder has our name), ERR_SKEIN_INVALID_OPTION (`expect`: most others were
-   * given another number), ERR_SKEIN_ABORTED, ERR_SKEIN_DIR_UNUSABLE
+   * Resolves when the initial state is chosen, or the cluster turns out to exist.
+   * @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS (another founder has our name), ERR_SKEIN_INVALID_OPTION (`expect`: most others
+   * were given another number), ERR_SKEIN_ABORTED, ERR_SKEIN_DIR_UNUSABLE
    */
   async hold(): Promise<MeetingEnd> {
     const { signal, clock, random } = this.#world
@@ -117,16 +117,16 @@ export class Meeting {
     let over = false
     const end = this.#end.promise.finally(() => {
       over = true
-      this.#news.resolve()
+      this.#nextRound.resolve()
     })
     const rounds = async (): Promise<void> => {
       for (let round = 0; !over; round++) {
         for (const address of await this.#everybody()) void this.#ask(address, { type: 'hello' })
         this.#carryOut(this.#core.tick(clock.now()))
         this.#endIfHopeless()
-        this.#news = deferred()
-        const cancel = clock.after(backoffMs(round, { firstMs: roundMinMs, maxMs: roundMaxMs }, random), this.#news.resolve)
-        if (!over) await this.#news.promise
+        this.#nextRound = deferred()
+        const cancel = clock.after(backoffMs(round, { firstMs: roundMinMs, maxMs: roundMaxMs }, random), this.#nextRound.resolve)
+        if (!over) await this.#nextRound.promise
         cancel()
       }
     }
@@ -140,11 +140,14 @@ export class Meeting {
     }
   }
 
-  /** What is answered to `join.meet` while this meeting lasts. @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS */
+  /**
+   * Handles `join.meet` during the founding.
+   * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS
+   */
   async asked(given: unknown): Promise<MeetAnswer> {
     const request = readMeetRequest(given)
     if (!secretsEqual(request.secret, this.#world.token.secret)) throw wrongSecret()
-    // Asked in its turn, also when it is refused: both shall hear why.
+    // Contact the sender even if its request is refused, so that both sides learn the reason.
     this.#hearOf([request.from.address])
     this.#refuseOtherNumber(request)
     this.#refuseSameName(request.from)
@@ -157,27 +160,27 @@ export class Meeting {
   #refuseOtherNumber({ expect: theirs, from }: MeetRequest): void {
     const { expect, clock } = this.#world
     if (theirs === expect) return
-    this.#hindrances.otherNumber(from.address, theirs, clock.now())
+    this.#obstacles.otherNumber(from.address, theirs, clock.now())
     throw new SkeinError('ERR_SKEIN_PRECONDITION', otherNumberWords(expect, theirs), { what: otherNumber })
   }
 
   #refuseSameName({ id, name, address }: Person): void {
     const { self } = this.#world
     if (id === self.id || name !== self.name) return
-    const words = `name: two of those who found the cluster are named ${name} (${self.address} and ${address}); give each its own name`
+    const words = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
   }
 
-  /** What others say can only be changed by other options: then it is no use to wait. */
+  /** Gives up on a conflict that only different options can resolve. */
   #endIfHopeless(): void {
     const nowMs = this.#world.clock.now()
-    const error = this.#hindrances.hopeless(this.#core.present(nowMs), nowMs)
+    const error = this.#obstacles.hopeless(this.#core.present(nowMs), nowMs)
     if (error !== undefined) this.#end.reject(error)
   }
 
   async #everybody(): Promise<readonly string[]> {
     const found = await this.#world.seeds.list()
-    this.#hindrances.unresolved(this.#world.seeds.unknown)
+    this.#obstacles.unresolved(this.#world.seeds.unknown)
     return [...new Set([...found, ...this.#addresses])].filter((address) => address !== this.#world.self.address)
   }
 
@@ -194,7 +197,7 @@ export class Meeting {
     for (const address of addresses) if (this.#addresses.size < 256) this.#addresses.add(address)
   }
 
-  /** One question at a time to each address: the core asks again. */
+  /** Keeps at most one request of each type in flight to an address. The core retries. */
   async #ask(address: string, question: Question<Uint8Array>): Promise<void> {
     const { token, expect, self, signal, clock } = this.#world
     const asking = `${question.type} ${address}`
@@ -205,14 +208,14 @@ export class Meeting {
       try {
         const { role, node } = link.identity
         if (role !== 'manager') {
-          // The cluster is there, then; and what the token opens is for managers alone.
-          this.#hindrances.answered(address)
+          // A worker proves that the cluster exists. Do not send it the token's secret, which is for managers only.
+          this.#obstacles.answered(address)
           this.#carryOut(this.#core.heard({ id: node, name: '', address }, { type: 'founded' }, clock.now()))
           return
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
         const { from, known, answer } = readMeetAnswer(await link.call('join.meet', request, { deadlineMs: callMs }))
-        this.#hindrances.answered(address)
+        this.#obstacles.answered(address)
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         if (id === self.id) return // it was our own address
@@ -229,10 +232,10 @@ export class Meeting {
 
   #refused(address: string, error: unknown): void {
     const { self, clock } = this.#world
-    this.#hindrances.unanswered(address, messageOf(error))
+    this.#obstacles.unanswered(address, messageOf(error))
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
-      this.#hindrances.otherNumber(address, undefined, clock.now())
-    // Nothing but another name will change it.
+      this.#obstacles.otherNumber(address, undefined, clock.now())
+    // Retrying cannot resolve a name conflict.
     if (isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === self.name) this.#end.reject(error)
   }
 
@@ -261,11 +264,11 @@ export class Meeting {
     this.#carryOut(this.#core.heard(self, answer, this.#world.clock.now()))
   }
 
-  /** Undefined when these cannot found a cluster. */
+  /** Builds the initial state to propose. Undefined if two members share a name. */
   async #make(members: readonly Attendee[]): Promise<Uint8Array | undefined> {
     const { token, clock, random } = this.#world
     const people = members.flatMap(({ id }) => this.#people.get(id) ?? [])
-    // One of them came back without its memory a moment ago, or is being told to take another name.
+    // A participant has just restarted without its state, or is about to fail with a name conflict.
     if (new Set(people.map(({ name }) => name)).size < people.length) return undefined
     return packBeginning(await makeBeginning(token, people, clock.wallMs(), random))
   }
@@ -277,7 +280,7 @@ export class Meeting {
   }
 }
 
-/** As whom a process takes links while it meets others: somebody that the token's root certifies. */
+/** Temporary credentials for accepting links during the founding, issued by the token's root. */
 export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPair, nowMs: number): CredentialsState {
   const { issuer, cluster } = foundingRoot(token.seed)
   const validity = { notBeforeMs: nowMs - lifetimes.backdateMs, notAfterMs: nowMs + meetingCertificateMs }
@@ -286,7 +289,10 @@ export function meetingCredentials(token: FoundingToken, id: string, keys: KeyPa
   return { own: { certificate, keys }, trust: trustOfToken(token) }
 }
 
-/** What somebody who still meets is answered by one who knows the end. @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE */
+/**
+ * Handles `join.meet` when this peer is not, or no longer, founding.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_BAD_MESSAGE
+ */
 export function answerLater(given: unknown, beginning: Beginning | undefined): MeetAnswer {
   if (beginning === undefined) return { from: undefined, known: [], answer: { type: 'founded' } }
   const { secret } = readMeetRequest(given)
@@ -319,6 +325,6 @@ async function makeBeginning(
 }
 
 function wrongSecret(): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> {
-  const words = 'join token, secret: it is not that of the founding token this peer was given'
+  const words = 'join token, secret: it does not match the founding token this peer was given'
   return new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', words, { part: 'secret' })
 }

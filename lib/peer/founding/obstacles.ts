@@ -1,18 +1,18 @@
-/** What keeps a founding from coming about: who does not answer, and who was told something else. Pure. */
+/** Tracks what blocks a founding: unreachable peers, and peers with a different `expect`. Pure. */
 import { SkeinError } from '../../base/errors.js'
 import type { Attendee } from './paxos.js'
 
-/** Whoever was given another number is remembered for so long after it last said so. */
+/** How long a peer with a different `expect` is remembered after its last message. */
 const rememberMs = 5_000
-/** Others may still be starting: only what lasts for so long ends a founding. */
+/** How long a disagreement must last before this peer gives up. Other peers may still be starting. */
 const patienceMs = 5_000
-/** Addresses told of in one line. */
+/** Maximum number of addresses in one log line. */
 const toldMax = 8
 
-export class FoundingHindrances {
+export class FoundingObstacles {
   readonly #name: string
   readonly #expect: number
-  /** Addresses that were asked in vain, and why. */
+  /** Address → why the last request failed. */
   readonly #unanswered = new Map<string, string>()
   #unresolved: readonly string[] = []
   readonly #otherNumbers = new Map<string, { readonly expect: number | undefined; readonly atMs: number }>()
@@ -32,19 +32,19 @@ export class FoundingHindrances {
     this.#unanswered.set(address, why)
   }
 
-  /** Names that stand for no address at present. */
+  /** Records the host names that currently do not resolve. */
   unresolved(names: readonly { readonly said: string; readonly why: string }[]): void {
     this.#unresolved = names.map(({ said, why }) => `${said}: ${why}`)
   }
 
-  /** Somebody at this address founds with another number; undefined: it did not say which. */
+  /** Records that the peer at `address` has a different `expect`; undefined if its value is unknown. */
   otherNumber(address: string, expect: number | undefined, nowMs: number): void {
     this.#otherNumbers.set(address, { expect: expect ?? this.#otherNumbers.get(address)?.expect, atMs: nowMs })
   }
 
   /**
-   * Why this process should end: for a while now as many or more of those who are here were given another number. Where most have
-   * ours it is the others' mistake, and they end.
+   * Returns an error once at least half of the participants have had a different `expect` for `patienceMs`. If the majority
+   * agrees with this peer, the others give up instead.
    */
   hopeless(present: readonly Attendee[], nowMs: number): SkeinError<'ERR_SKEIN_INVALID_OPTION'> | undefined {
     for (const [address, { atMs }] of this.#otherNumbers) if (nowMs - atMs > rememberMs) this.#otherNumbers.delete(address)
@@ -59,7 +59,7 @@ export class FoundingHindrances {
     return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'expect', got: this.#expect })
   }
 
-  /** One line: who is here, and who is missing as far as its address is known. */
+  /** One line that lists the present participants and the known addresses of missing ones. */
   describe(present: readonly Attendee[]): string {
     const names = present.map(({ name }) => (name === this.#name ? `${name} (this peer)` : name))
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
@@ -72,7 +72,7 @@ export class FoundingHindrances {
   }
 }
 
-/** What is said to somebody who was given another number. */
+/** The error text for a peer with a different `expect`. */
 export function otherNumberWords(ours: number, theirs: number): string {
   return `expect: one founds a cluster of ${ours}, another one of ${theirs}; give all of them the same number`
 }

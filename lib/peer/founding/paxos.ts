@@ -1,19 +1,19 @@
 /**
- * How N processes that know nothing but a founding token agree on one cluster: Paxos for a single value, in which every quorum is N
- * different processes. The value is the whole beginning of the cluster, so that whoever learns it can go on without its author.
+ * Single-decree Paxos by which N processes that share only a founding token agree on one cluster. A quorum is any N distinct
+ * processes. The value is the cluster's whole initial state, so a learner can continue without the proposer.
  *
- * Two sets of N share a member as long as fewer than N processes more than expected ever take part (strangers with the same token, or
- * processes that came back without their memory): then no two values are ever chosen. Fewer than N choose nothing.
- * Source: Lamport 2001 (Paxos Made Simple) §2; quorums need only intersect. Pure: time and chance are parameters.
+ * Two quorums intersect, and only one value is chosen, as long as fewer than 2N processes ever take part. That count includes
+ * extra holders of the token and processes that restarted without their state. Fewer than N choose nothing.
+ * Source: Lamport 2001 (Paxos Made Simple) §2. Pure: time and randomness are parameters.
  * @module
  */
 import type { Random } from '../../base/random.js'
 
-/** One of those who meet. */
+/** A participant in the founding. */
 export interface Attendee {
   readonly id: string
   readonly name: string
-  /** host:port where it is asked. */
+  /** host:port. */
   readonly address: string
 }
 
@@ -23,7 +23,7 @@ export interface Ballot {
   readonly id: string
 }
 
-/** What must outlive a crash: it is written before anything that follows from it is said. */
+/** Acceptor state. It must be durable before any message that depends on it is sent. */
 export interface FoundingMemory<V> {
   readonly promised: Ballot
   readonly accepted: { readonly ballot: Ballot; readonly value: V } | undefined
@@ -42,17 +42,17 @@ export type Answer<V> =
   | { readonly type: 'accepted'; readonly ballot: Ballot }
   | { readonly type: 'refused'; readonly promised: Ballot }
   | { readonly type: 'decided'; readonly value: V }
-  /** The cluster is there: join it. */
+  /** The cluster already exists; the receiver should join it. */
   | { readonly type: 'founded' }
 
 /** How the meeting ended for this process. */
 export type Outcome<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
 
 export interface Effects<V> {
-  /** Durable before anything else of these effects happens. */
+  /** Must be durable before the other effects are carried out. */
   readonly memory?: FoundingMemory<V>
   readonly ask?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
-  /** To be answered with `made`: nobody has a value yet. */
+  /** No acceptor in the quorum has a value. The runner builds one and calls `made`. */
   readonly make?: { readonly ballot: Ballot; readonly members: readonly Attendee[] }
   readonly outcome?: Outcome<V>
 }
@@ -67,9 +67,9 @@ interface Campaign<V> {
   value: V | undefined
 }
 
-/** Whoever answered within this is present. */
+/** A participant counts as present for this long after its last answer. */
 const presentMs = 5_000
-/** A campaign that has not come to its end by then begins anew; the pause after it is drawn from up to as much. */
+/** Timeout of a ballot, and the upper bound of the random pause before the next one. */
 const campaignMs = 4_000
 const fresh = { promised: { round: 0, id: '' }, accepted: undefined, decided: false } as const
 
@@ -83,7 +83,7 @@ export class FoundingCore<V> {
   #round = 0
   #notBeforeMs = 0
 
-  /** @param memory what an earlier start wrote. */
+  /** @param memory the state saved by a previous run */
   constructor(self: Attendee, expect: number, random: Random, memory: FoundingMemory<V> | undefined) {
     this.self = self
     this.#expect = expect
@@ -96,13 +96,13 @@ export class FoundingCore<V> {
     return decided && accepted !== undefined ? { type: 'decided', value: accepted.value } : undefined
   }
 
-  /** Who is here, this process among them, in the order of their ids. */
+  /** The present participants, including this process, sorted by id. */
   present(nowMs: number): readonly Attendee[] {
     const seen = [...this.#seenMs.values()].filter(({ atMs }) => nowMs - atMs <= presentMs).map(({ who }) => who)
     return [this.self, ...seen].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
 
-  /** To be called every now and then; who is greeted meanwhile is the runner's affair. */
+  /** Call periodically. The runner sends the `hello` messages itself. */
   tick(nowMs: number): Effects<V> {
     if (this.outcome !== undefined) return { outcome: this.outcome }
     const campaign = this.#campaign
@@ -111,7 +111,7 @@ export class FoundingCore<V> {
       this.#giveUp(nowMs)
     }
     const invited = this.present(nowMs)
-    // The smallest of those it sees campaigns; two that see differently are told apart by their ballots.
+    // The present participant with the smallest id proposes. If views differ, ballots order the competing proposers.
     const isFirst = invited[0]?.id === this.self.id
     if (invited.length < this.#expect || !isFirst || nowMs < this.#notBeforeMs) return {}
     const round = Math.max(this.#round, this.#memory.promised.round) + 1
@@ -126,11 +126,11 @@ export class FoundingCore<V> {
       value: undefined,
     }
     this.#campaign = begun
-    // Before anybody hears of the ballot: after a crash no second value may be proposed under it.
+    // Persist the ballot before sending it, so that a restart cannot propose a second value under it.
     return { memory: this.#remember({ ...this.#memory, promised: begun.ballot }), ...this.#askAgain(begun) }
   }
 
-  /** Somebody asks; the answer may only leave once `memory` is durable. */
+  /** Handles a request. The answer may be sent only after `memory` is durable. */
   asked(question: Question<V>): { readonly answer: Answer<V>; readonly memory?: FoundingMemory<V> } {
     const outcome = this.outcome
     if (outcome !== undefined) return { answer: outcome }
@@ -146,7 +146,7 @@ export class FoundingCore<V> {
     return { answer: { type: 'accepted', ballot }, memory }
   }
 
-  /** Somebody answered; `from` is who it says it is. */
+  /** Handles an answer. `from` is the identity that the sender claims. */
   heard(from: Attendee, answer: Answer<V>, nowMs: number): Effects<V> {
     if (from.id !== this.self.id) this.#seenMs.set(from.id, { who: from, atMs: nowMs })
     if (this.outcome !== undefined) return { outcome: this.outcome }
@@ -183,7 +183,7 @@ export class FoundingCore<V> {
     const [latest] = [...campaign.promises.values()]
       .flatMap((each) => each.accepted ?? [])
       .sort((a, b) => (isBelow(a.ballot, b.ballot) ? 1 : -1))
-    // What the highest ballot proposed may be chosen already: nothing else may be proposed any more.
+    // The value with the highest ballot may already be chosen, so it must be proposed again.
     if (latest !== undefined) return this.#propose(campaign, latest.value)
     campaign.phase = 'making'
     const members = [...campaign.promises.values()].map(({ who }) => who)
@@ -208,7 +208,7 @@ export class FoundingCore<V> {
     return { memory, outcome: { type: 'decided', value } }
   }
 
-  /** Whoever has not answered yet: questions and answers may get lost, and each may come twice. */
+  /** Sends the current request to participants that have not answered. Messages may be lost or duplicated. */
   #askAgain({ ballot, phase, value, invited, promises, accepts }: Campaign<V>): Effects<V> {
     if (phase === 'preparing')
       return { ask: { to: invited.filter(({ id }) => !promises.has(id)), question: { type: 'prepare', ballot } } }

@@ -10,21 +10,21 @@ export interface OwnRecordWorld {
   readonly node: string
   readonly clock: Clock
   readonly random: Random
-  /** Aborts when nobody waits any more. */
+  /** Aborts when the wait for a leader is over. */
   readonly signal: AbortSignal
   readonly pool: Pick<LinkPool, 'links'>
   readonly forward: ManagerOptions['forward']
-  /** A leader knows this node, and still this manager hears of none: it may have another role, or another raft id, by now. */
+  /** Called if the leader knows this node although this manager sees no leader. Its role or raft id may have changed. */
   known(): void
 }
 
-/** A start that goes well is over by then. */
+/** Longer than a normal start, which therefore never asks. */
 const askEveryMs = 5_000
 
 /**
- * For a manager that waits for its leader: asks the others every now and then whether the cluster still has a record of it. One without
- * a record is no member of raft, hears of no leader, and would wait for ever. Resolves with ERR_SKEIN_NOT_FOUND or ERR_SKEIN_REMOVED
- * once a leader that its majority confirmed says so; with undefined when `signal` aborts.
+ * While a manager waits for a leader, periodically asks the other managers whether its node record still exists. Without a record
+ * it is not a Raft member and would wait forever.
+ * Resolves with ERR_SKEIN_NOT_FOUND or ERR_SKEIN_REMOVED from a confirmed leader, or with undefined when `signal` aborts.
  */
 export async function ownRecordGone(world: OwnRecordWorld): Promise<SkeinError | undefined> {
   const { node, clock, signal, pool, known } = world
@@ -32,7 +32,7 @@ export async function ownRecordGone(world: OwnRecordWorld): Promise<SkeinError |
     await pause(clock, askEveryMs, signal)
     if (signal.aborted) return undefined
     for (const { identity } of pool.links) {
-      // One that was demoted meanwhile has no last word on anybody.
+      // A demoted manager's answer is not authoritative.
       if (identity.role !== 'manager') continue
       const error = await answerOf(world, identity.node)
       const isDemoted = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'demoted'
@@ -46,12 +46,12 @@ export async function ownRecordGone(world: OwnRecordWorld): Promise<SkeinError |
   }
 }
 
-/** Only a leader answers what was forwarded to it, and reads after its majority confirmed it: "not there" is not a word of old tables. */
+/** Only a leader answers a forwarded read, after a quorum has confirmed it. So "not found" is never stale. */
 async function answerOf({ node, random, signal, forward }: OwnRecordWorld, manager: string): Promise<unknown> {
   try {
     await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: askEveryMs, signal })
     return undefined
   } catch (error) {
-    return error // also of who does not lead, or is gone: the next one may know
+    return error // includes "not the leader" and "unreachable"; the caller tries the next manager
   }
 }

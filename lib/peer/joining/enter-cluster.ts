@@ -1,4 +1,4 @@
-/** How a newcomer comes into its cluster: it founds it together with others, or is taken in by a manager. */
+/** Brings a new node into its cluster: the node founds the cluster with others, or a manager admits it. */
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
@@ -16,12 +16,12 @@ import type { StartupWatch } from './startup-watch.js'
 
 export interface ComingInWorld {
   readonly invitation: Invitation
-  /** How many found the cluster if there is none; undefined: it is there. */
+  /** The number of founders if no cluster exists yet; undefined to join only. */
   readonly expect: number | undefined
   readonly identity: StoredIdentity
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** It has no directory. */
+  /** True for a peer without a directory. */
   readonly isEphemeral: boolean
   readonly own: OwnKeys
   readonly pool: LinkPool
@@ -33,7 +33,7 @@ export interface ComingInWorld {
   readonly signal: AbortSignal
 }
 
-/** The meeting of this process while it lasts, and what is answered about it. */
+/** Joins or founds a cluster, and answers other founders during and after the founding. */
 export class ComingIn {
   #meeting: Meeting | undefined
 
@@ -43,7 +43,7 @@ export class ComingIn {
   }
 
   /**
-   * Resolves with who this peer now is; its keys, certificate and trust are those of the cluster then.
+   * Resolves with this peer's new identity. By then `world.own` holds the cluster's certificate and trust data.
    * @throws {SkeinError} as `joinCluster`
    */
   async enter(world: ComingInWorld): Promise<StoredIdentity> {
@@ -57,7 +57,7 @@ export class ComingIn {
     await own.began(mine.certificate, trustOf(cluster, access), dataKey, access)
     const { joining: _, ...rest } = identity
     const managers = members.map(({ id, address }) => ({ node: id, address }))
-    // Its name as well: it may have been chosen under the one of an earlier start.
+    // Adopt the name too: the initial state may have been chosen with the name from a previous run.
     return { ...rest, name: mine.name, cluster, role: 'manager', raftId: mine.raftId, founding: true, managers }
   }
 
@@ -100,7 +100,7 @@ export class ComingIn {
   }
 }
 
-/** What the first leader writes; everyone who founds the cluster can. */
+/** The records that the first leader writes. Every founder can compute them. */
 export function foundingOf(
   own: OwnKeys,
   { node: id, raftId, founding, name, address }: StoredIdentity,
@@ -117,7 +117,7 @@ function beginningOf({ meeting }: OwnKeys): Beginning | undefined {
   return meeting && readDecided(meeting)
 }
 
-/** @param met Where others of the cluster were heard of: the only address of the join string may be our own. */
+/** @param met addresses learned during the founding; the join string may contain only this peer's own address */
 async function join(
   { invitation, identity, own, pool, lookup, clock, random, logger, signal, availability, labels, isEphemeral }: ComingInWorld,
   met: readonly string[],
@@ -132,7 +132,7 @@ async function join(
     clock,
     random,
     signal,
-    waits: (why) => logger.warn({ why }, `not taken in yet, and trying on: ${why}`),
+    waits: (why) => logger.warn({ why }, `not admitted yet, retrying: ${why}`),
     keys: own.keys,
     root,
     request: { id, role, secret, name, address, availability, labels, ...(isEphemeral && { isEphemeral }) },

@@ -1,7 +1,7 @@
 /**
- * A peer that reaches no manager it knows, or as a manager no leader, looks for them where its join string says, and where whoever was
- * demoted meanwhile says: all of them may have moved. The addresses are hints, and the string's token counts for nothing here: by its
- * certificate a member is who it is.
+ * Finds the managers after all of them have moved. It acts when a worker reaches no manager, or a manager sees no leader. It
+ * dials the join string's addresses and the addresses that demoted managers report. These are only hints: certificates
+ * authenticate the peers, and the join token is not used.
  */
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
@@ -20,15 +20,15 @@ export interface SeedKeeperWorld {
   readonly clock: Clock
   /** Undefined on a worker. */
   manager(): Pick<Manager, 'leaderNode'> | undefined
-  /** Managers as last heard of. */
+  /** The last known managers. */
   managers(): readonly ManagerAddress[]
-  /** What a worker is to know of them from now on. */
+  /** Replaces a worker's list of managers. */
   heard(managers: readonly ManagerAddress[]): void
-  /** The cluster refuses this node for good. */
+  /** Called when the cluster refuses this node permanently. */
   refused(error: SkeinError): void
 }
 
-/** Long enough to reach a manager that is where it was. */
+/** Long enough to reach a manager that has not moved. */
 const firstLookMs = 3_000
 const lookMs = 15_000
 const dialMs = 3_000
@@ -36,7 +36,7 @@ const dialMs = 3_000
 export class SeedKeeper {
   readonly #world: SeedKeeperWorld
   #cancel: (() => void) | undefined
-  /** Who answered at an address last: managers may be known by names, which lead to it. */
+  /** Address → the node that last answered there. The manager list may know the same node by a host name. */
   readonly #met = new Map<string, string>()
 
   constructor(world: SeedKeeperWorld) {
@@ -60,7 +60,7 @@ export class SeedKeeper {
     })
   }
 
-  /** Never rejects: who does not answer is dialled again next time. */
+  /** Never rejects. An address that does not answer is dialled again in the next round. */
   async #look(): Promise<void> {
     const { node: self, seeds, pool, manager, managers, heard, refused } = this.#world
     if (!this.#isLost()) return
@@ -71,23 +71,23 @@ export class SeedKeeper {
     const named = await Promise.all([seeds?.list() ?? [], ...demoted.map(managersAsOf)])
     for (const address of new Set(named.flat())) {
       if (this.#cancel === undefined || !this.#isLost()) return
-      // Another link would take the place of the one there is, with all that goes on over it.
+      // Dialling a linked node would replace its link and break the calls on it.
       const there = this.#met.get(address) ?? managers().find((known) => known.address === address)?.node
       if (there !== undefined && pool.link(there) !== undefined) continue
       try {
         const { identity } = await pool.dial(address, { deadlineMs: dialMs })
         this.#met.set(address, identity.node)
-        // Raft needs the link and no more: the leader it helps to elect records where everybody is.
+        // A manager needs only the link: once a leader is elected, it records the new addresses.
         if (identity.role !== 'manager' || manager() !== undefined) continue
         heard([...managers().filter(({ node }) => node !== identity.node), { node: identity.node, address }])
       } catch (error) {
-        // Else nobody is there, or somebody else; the next address may answer.
+        // Other errors mean that no peer of this cluster is there. Try the next address.
         if (isRefusalOf(self, error)) refused(error)
       }
     }
   }
 
-  /** One manager is enough for a worker; managers need so many of them that somebody can lead. */
+  /** A worker is lost without a link to any manager. A manager is lost without a leader. */
   #isLost(): boolean {
     const { pool, manager, managers } = this.#world
     const self = manager()

@@ -1,4 +1,4 @@
-/** Options that count when a node first joins, given to one that comes back. */
+/** Handles join-time options (name, labels, availability) that are given to a restarting node. */
 import type { Cluster, Node } from '../../api/types.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -6,12 +6,12 @@ import type { ResolvedPeerOptions } from '../options.js'
 
 type Given = Pick<ResolvedPeerOptions, 'name' | 'isNamed' | 'labels' | 'availability' | 'isAvailabilityGiven'>
 
-/** Labels that the record lacks, or has with another value. Those that only the record has stay: an operator set them. */
+/** The wanted labels that are missing or different in the record. Extra labels in the record stay: an operator set them. */
 export function missingLabels(wanted: Node['labels'], { labels }: Pick<Node, 'labels'>): Node['labels'] {
   return Object.fromEntries(Object.entries(wanted).filter(([key, value]) => labels[key] !== value))
 }
 
-/** What was asked for and does not happen, with the way to it. */
+/** Describes the options that have no effect, and what to use instead. */
 export function unheeded(given: Given, node: Pick<Node, 'name' | 'availability'>): readonly string[] {
   return [
     ...(given.isNamed && given.name !== node.name ? [`name: it stays ${node.name}`] : []),
@@ -21,7 +21,7 @@ export function unheeded(given: Given, node: Pick<Node, 'name' | 'availability'>
   ]
 }
 
-/** Sets the labels a node was started with, and warns of what stays as it was. Never rejects. */
+/** Applies the given labels and warns about ignored options. Never rejects. */
 export async function applyRestartOptions(id: string, given: Given, nodes: Cluster['nodes'], logger: Logger): Promise<void> {
   if (!given.isNamed && !given.isAvailabilityGiven && Object.keys(given.labels).length === 0) return
   const ignored: string[] = []
@@ -31,7 +31,7 @@ export async function applyRestartOptions(id: string, given: Given, nodes: Clust
     const labels = missingLabels(given.labels, node)
     if (Object.keys(labels).length > 0) await nodes.label(id, labels)
   } catch (error) {
-    // Tasks and their secrets are placed by labels: a worker's key, which may be stolen, does not set them.
+    // Labels decide where tasks and their secrets go, so a worker's key, which may be stolen, cannot set them.
     const isWorker = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
     ignored.push(`labels: ${isWorker ? 'a worker does not set its own; use `skein node label`' : messageOf(error)}`)
   }

@@ -18,25 +18,25 @@ import {
 } from '../../security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 
-/** Who a starting peer is to be. */
+/** The identity and keys that a peer starts with. */
 export interface Plan {
-  /** The epoch is the starting peer's own to choose. */
+  /** The caller adds the epoch. */
   readonly identity: Omit<StoredIdentity, 'epoch'>
   readonly keys: StoredKeys
-  /** By which it has to be taken in first. */
+  /** Set if the peer still has to join. */
   readonly invitation: Invitation | undefined
-  /** Of the join string that one who comes back was given, if he does not know its root: of another cluster, or of this one since its root was rotated. */
+  /** A restarting peer's join token, if its root is unknown. Either it belongs to another cluster or the root was rotated. */
   readonly doubtful: JoinToken | undefined
 }
 
 export interface PlanWorld {
-  /** For messages. */
+  /** Used in error messages. */
   readonly dir: string | undefined
   readonly name: string
-  /** False: nobody asked for this name, and one that the directory has already is as good. */
+  /** False if the name was generated; a stored name then takes precedence. */
   readonly isNamed: boolean
   readonly joinString: string | undefined
-  /** What the directory says, if it says anything. */
+  /** The identity found in the directory, if any. */
   readonly stored: StoredIdentity | undefined
   readonly keys: StoredKeys | undefined
   readonly nowMs: number
@@ -45,15 +45,15 @@ export interface PlanWorld {
 }
 
 /**
- * What the directory says, else a newcomer with a token, else the founder of a cluster.
+ * Restarts from the stored identity if there is one, else joins with the token, else founds a cluster.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT
  */
 export async function planPeer(world: PlanWorld): Promise<Plan> {
   const invitation = world.joinString === undefined ? undefined : parseJoinString(world.joinString)
   if (world.stored !== undefined) return comeBack(world, world.stored, invitation)
-  // Keys are written before the identity, and from its first record on a peer has both: founding anew would write over what opens its log.
+  // Keys of an established peer without an identity mean a lost file. Founding again would overwrite the key to its log.
   if (world.keys?.certificate !== undefined && world.keys.founding === undefined) {
-    const words = `dir ${world.dir}: it holds the keys of a peer, and who that is (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
+    const words = `dir ${world.dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
     throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
   }
   const keys = world.keys?.keys ?? (await makeKeyPair())
@@ -83,11 +83,12 @@ function comeBack({ dir, keys, name, isNamed }: PlanWorld, stored: StoredIdentit
         { option: 'join' },
       )
     }
-    // Of the start before only the id and the key count: what it asked for may be what it was refused for.
+    // Take role and name from the new options: the old ones may be why the join was refused.
     const identity = { ...stored, role: invitation.token.role, ...(isNamed && { name }) }
     return { identity, keys: newcomer(keys.keys, invitation.token, keys.meeting), invitation, doubtful: undefined }
   }
-  // It ended between two writes, when the first records were there: the founding token opens nothing any more.
+  // A crash may have left founding data in keys.json after the first records were written. Drop it, so that the founding token no
+  // longer gives access to it.
   const kept = isFounded ? { ...keys, founding: undefined, meeting: undefined } : keys
   return {
     identity: stored,
@@ -97,7 +98,7 @@ function comeBack({ dir, keys, name, isNamed }: PlanWorld, stored: StoredIdentit
   }
 }
 
-/** It would run as both: as one by what it says, as the other by what it shows, and keep that one's own process out. */
+/** With another node's keys, the peer would claim one id and authenticate as another, locking the real owner out. */
 function refuseOthersKeys(dir: string | undefined, { node }: StoredIdentity, { certificate }: StoredKeys): void {
   const owner = certificate && readCertificate(certificate).subject.name
   if (owner === undefined || owner === node) return

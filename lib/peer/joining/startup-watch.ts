@@ -1,4 +1,4 @@
-/** Whether the cluster still takes this peer for one of its own, and what a start that goes on waiting is waiting for. */
+/** Detects that the cluster no longer accepts this peer, and logs what a slow start is waiting for. */
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
@@ -7,42 +7,45 @@ import type { Logger } from '../../base/logger.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { isRefusalOf } from '../client/ask-managers.js'
 
-export interface StandingWorld {
+export interface StartupWatchWorld {
   readonly node: string
   readonly clock: Clock
   readonly logger: Logger
   /** Aborts when the peer stops. */
   readonly stopping: AbortSignal
-  /** When its start was over, by the clock; undefined before. */
+  /** The clock time at which the start finished; undefined until then. */
   runningSinceMs(): number | undefined
   isManager(): boolean
-  /** Managers as last heard of, this peer among them if it is one. */
+  /** The last known managers, including this peer if it is one. */
   managers(): readonly ManagerAddress[]
 }
 
-/** A wait is told of after this long, and then every so often: long enough for an election or two, short for who looks on. */
+/** Delay before a wait is first logged: enough for an election or two, yet short for a watching user. */
 const firstWordMs = 5_000
 const nextWordMs = 30_000
-/** So long a manager may take to hear of a key: while a cluster is founded, or until it has caught up. */
+/** How long a manager may take to learn of a node's key, during founding or while catching up. */
 const heardByMs = 30_000
 const unheardYet = 'the managers have not heard of this node’s key yet'
-/** A copy of a worker's directory may get in where nobody has a link to the original. Within seconds it dials the leader, who has one. */
+/**
+ * A worker younger than this stops if it is refused as a duplicate. A copy of a worker's directory may be admitted by a manager
+ * with no link to the original. Within seconds it dials the leader, which has such a link.
+ */
 const newMs = 60_000
 
 export class StartupWatch {
-  readonly #world: StandingWorld
+  readonly #world: StartupWatchWorld
   readonly #over = deferred<unknown>()
   #failure: { readonly error: unknown } | undefined
-  /** Who knows no root that our certificate comes from. */
+  /** Nodes that do not know the root of this peer's certificate. */
   readonly #estranged = new Set<string>()
   #isDoubled = false
-  /** Waits under way. */
+  /** The number of `waitFor` calls in progress. */
   #waits = 0
-  /** The last thing that went wrong, for people. */
+  /** The latest error, for the log. */
   #lastTrouble: string | undefined
   #unheardSinceMs: number | undefined
 
-  constructor(world: StandingWorld) {
+  constructor(world: StartupWatchWorld) {
     this.#world = world
   }
 
@@ -51,13 +54,13 @@ export class StartupWatch {
     return this.#over.promise
   }
 
-  /** This peer cannot go on. The first reason counts. */
+  /** Reports a fatal error. The first error wins. */
   fail(error: unknown): void {
     this.#failure ??= { error }
     this.#over.resolve(this.#failure.error)
   }
 
-  /** Listens to what becomes of this peer's dials. */
+  /** Watches this peer's dials for refusals. */
   watch(pool: LinkPool): void {
     const { node } = this.#world
     pool.observe((event) => {
@@ -67,18 +70,18 @@ export class StartupWatch {
       const { error } = event
       const isRemoved = isRefusalOf(node, error)
       const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
-      // Two managers of one id would vote twice: one must go, whichever is refused. Of two workers it is the one that is new: a stolen key
-      // would end the node it was stolen from.
+      // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new one stops; otherwise a
+      // stolen key could shut down its real owner.
       const mayStay = this.#runningMs >= newMs && !this.#world.isManager()
       if (isDouble && mayStay) this.#sayDouble(error)
-      // Of a retired root's key a manager may hear yet: while a cluster is founded, or when it has caught up.
+      // 'retired-root' does not count: the manager may still learn of the key, during founding or after catching up.
       if (isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root')
         this.#estranged.add(event.node)
       if (isRemoved || (isDouble && !mayStay) || this.#isLeftBehind()) this.fail(error)
     })
   }
 
-  /** For how long; less than 0 while it starts. */
+  /** Time since the start finished; negative during the start. */
   get #runningMs(): number {
     const { clock, runningSinceMs } = this.#world
     return clock.now() - (runningSinceMs() ?? Number.POSITIVE_INFINITY)
@@ -87,33 +90,37 @@ export class StartupWatch {
   #sayDouble(error: SkeinError): void {
     if (this.#isDoubled) return
     this.#isDoubled = true
-    this.#world.logger.error({ error: error.message }, 'another process has this node’s key, and a manager keeps to that one')
+    this.#world.logger.error(
+      { error: error.message },
+      'another process has this node’s key, and a manager refuses this process as a duplicate',
+    )
   }
 
   /**
-   * One manager may have been away itself. A rotation is known to a majority, so of any other majority one knows the root of today. That
-   * is said by ends that proved nothing, so it ends a start and no peer that runs: in its way somebody else may stand.
+   * Whether a majority of managers rejects this peer's root. One manager may be out of date, but every majority includes a
+   * manager that knows the current root. The rejections are unauthenticated, so they can fail a start but never stop a running
+   * peer.
    */
   #isLeftBehind(): boolean {
-    // One that runs waits too, while it is promoted.
+    // A running peer also waits, during a promotion.
     if (this.#waits === 0 || this.#runningMs >= 0) return false
     const managers = this.#world.managers()
     return managers.filter(({ node }) => this.#estranged.has(node)).length * 2 > managers.length
   }
 
-  /** Something stands in the way of what is waited for. */
+  /** Records an error that may explain the current wait. */
   trouble(error: unknown): void {
     const isUnheard = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'retired-root'
     const nowMs = this.#world.clock.now()
     this.#unheardSinceMs = isUnheard ? (this.#unheardSinceMs ?? nowMs) : undefined
-    // Its words are for who will never be heard of, and tell to empty a directory.
+    // This error advises emptying the directory, which is wrong while the managers may still learn of the key.
     const mayPass = this.#unheardSinceMs !== undefined && nowMs - this.#unheardSinceMs < heardByMs
     this.#lastTrouble = mayPass ? unheardYet : messageOf(error)
   }
 
   /**
-   * Resolves when `done` does; meanwhile says every now and then what is missing and why.
-   * @param progress how far it has come, asked whenever something is said
+   * Resolves when `done` does. Until then, periodically logs what is missing and why.
+   * @param progress describes the progress for each log line
    * @throws {SkeinError} ERR_SKEIN_STOPPED, or why this peer cannot go on, or what `done` rejects with
    */
   async waitFor(what: string, done: Promise<void>, progress?: () => string): Promise<void> {
@@ -134,7 +141,7 @@ export class StartupWatch {
     }
   }
 
-  /** Returns how to end it. */
+  /** Returns a function that stops the logging. */
   #sayWhileWaiting(what: string, progress: (() => string) | undefined): () => void {
     const { clock, logger } = this.#world
     const beganMs = clock.now()

@@ -7,11 +7,11 @@ import { clientPool } from '../client/client-pool.js'
 import type { Seeds } from '../client/seeds.js'
 
 export interface Doubt {
-  /** For messages. */
+  /** Used in error messages. */
   readonly dir: string | undefined
-  /** Whose peer this is by its directory. */
+  /** The cluster id stored in the directory. */
   readonly cluster: string
-  /** Of the join string it was given: its root is not one that the directory knows. */
+  /** The join token, whose root the directory does not know. */
   readonly token: JoinToken
   readonly seeds: Pick<Seeds, 'list'>
   readonly transport: Transport | undefined
@@ -20,13 +20,13 @@ export interface Doubt {
   readonly signal: AbortSignal
 }
 
-/** Where nobody answers within this, the directory's word counts: a whole cluster may be starting. */
+/** If no peer answers within this time, the directory is trusted: the whole cluster may be starting. */
 const dialMs = 2_000
 
 /**
- * A peer that comes back was given a join string of another root than it knows: the cluster's was rotated since, or it is another cluster's.
- * Whoever proves at one of its addresses that the string's root certified it tells; strangers may say what they like.
- * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER when that is a peer of another one
+ * Checks a restarting peer's join string whose root is unknown: either the root was rotated, or the string is for another
+ * cluster. Dials the string's addresses, and believes only peers certified by the string's root.
+ * @throws {SkeinError} ERR_SKEIN_OTHER_CLUSTER if such a peer belongs to another cluster
  */
 export async function checkSameCluster({ dir, cluster, token, seeds, transport, clock, random, signal }: Doubt): Promise<void> {
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())

@@ -10,22 +10,22 @@ export interface CertificateKeeperWorld {
   readonly random: Random
   readonly logger: Logger
   readonly credentials: Credentials
-  /** Shows a certificate of this peer's own making when its own is not in time and it can make one; true when it did. */
+  /** Switches to a self-issued certificate if the current one is not valid now and the peer can issue one. True if it did. */
   bridge(): boolean
   /** Asks the leader for a certificate for these keys. */
   renew(keys: KeyPair): Promise<RenewAnswer>
-  /** Shows the new certificate from now on, and keeps it. */
+  /** Saves the new certificate and starts presenting it. */
   adopt(keys: KeyPair, answer: RenewAnswer): Promise<void>
 }
 
-/** A root rotation makes every node renew: spread over this, a thousand of them are 200 a second. */
+/** A root rotation makes every node renew. Spread over this time, 1,000 nodes cause 200 renewals a second. */
 const rotationSpreadMs = 5_000
 
-/** Renews this peer's certificate in time, and at once when a newer root issues; links that are up stay. */
+/** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
 export class CertificateKeeper {
   readonly #world: CertificateKeeperWorld
   #chance: number
-  /** Reasons given so far to renew at once, and how many of them were there when the last renewal began. */
+  /** Counts requests for an immediate renewal. `#answered` is the count when the last successful renewal began. */
   #reasons = 0
   #answered = 0
   #failures = 0
@@ -43,7 +43,7 @@ export class CertificateKeeper {
     this.#schedule()
   }
 
-  /** Renews now, whatever the certificate's age; again until it succeeds. */
+  /** Renews now, whatever the certificate's age, and retries until it succeeds. */
   renew(): void {
     this.#reasons++
     this.#schedule()
@@ -95,13 +95,13 @@ export class CertificateKeeper {
     })
   }
 
-  /** Never rejects: what fails is tried again, long before the certificate ends; the one there is stays until there is a better one. */
+  /** Never rejects. After a failure the current certificate stays in use, and the renewal is retried long before expiry. */
   async #renew(): Promise<void> {
     const { bridge, renew, adopt, clock, logger, random } = this.#world
     try {
       const keys = await makeKeyPair()
       if (bridge()) this.#reasons++
-      const reasons = this.#reasons // one that comes while the answer is on its way may be news to it
+      const reasons = this.#reasons // a request that arrives during this call needs another renewal
       const answer = await renew(keys)
       const validity = readCertificate(answer.certificate)
       checkNew(validity, clock.wallMs())
@@ -109,7 +109,8 @@ export class CertificateKeeper {
       this.#answered = reasons
       this.#chance = random()
       const isOld = renewalDelayMs(validity, this.#chance, clock.wallMs(), 0) === 0
-      // The clocks differ by half of its life or more: the next one would be as old, so there is no hurry.
+      // If the new certificate is already due, the clocks differ by half its lifetime or more. Back off: the next would be due
+      // too.
       this.#failures = isOld ? this.#failures + 1 : 0
     } catch (error) {
       this.#failures += 1

@@ -9,24 +9,24 @@ export interface ControlFileWorld {
   readonly dir: StateDir
   readonly clock: Clock
   readonly logger: Logger
-  /** True when a passphrase seals the keys in the directory: then this one is not to lie there either. */
+  /** True if a passphrase seals the directory's keys. The control file's key must then stay off the disk. */
   readonly isSealed: boolean
-  /** A certificate for whoever reads the file. */
+  /** Issues the certificate that readers of the file will use. */
   issue(): Promise<KeyString>
-  /** DER of the root that issues now, as far as this peer knows: what others issued ends with the rotation that replaced it. */
+  /** DER of the newest known root. Certificates from older roots stop working when the rotation completes. */
   newestRoot(): Uint8Array | undefined
 }
 
-/** How often the certificate is looked at, and a failed try made again. */
+/** Interval for checking the certificate and retrying a failed write. */
 const lookMs = 5_000
-/** One that begins in the future by this machine's clock is no better at once. */
+/** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
 const clocksMs = 60_000
 
 /** The file by which commands on this machine reach the running peer, with a certificate of their own that is kept fresh. */
 export class ControlFile {
   readonly #world: ControlFileWorld
   #cancel: (() => void) | undefined
-  /** What the file says. */
+  /** The URL currently in the file. */
   #url: string | undefined
   #isWriting = false
   #isStopped = false
@@ -37,14 +37,17 @@ export class ControlFile {
     this.#world = world
   }
 
-  /** Writes it as soon as there is a certificate for it, and keeps it fresh; called again it does nothing. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
+  /**
+   * Writes the file as soon as a certificate is available, and keeps it fresh. Idempotent.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE
+   */
   async start(): Promise<void> {
     if (this.#cancel !== undefined || this.#isStopped) return
     const { isSealed, logger } = this.#world
     if (isSealed && !hasMemory()) {
       logger.warn(
         {},
-        'a passphrase seals the directory, and there is no memory for files: commands on this machine need --connect',
+        'a passphrase seals the directory, and there is no tmpfs for the control file: commands on this machine need --connect',
       )
       return
     }
@@ -58,26 +61,26 @@ export class ControlFile {
     })
   }
 
-  /** Another certificate, since this peer has another role. */
+  /** Rewrites the file with a new certificate, for example after a role change. */
   renew(): void {
     if (this.#cancel === undefined) return
-    this.#work = this.#work.catch(() => undefined).then(() => this.#try()) // what failed before was said to whoever waited for it
+    this.#work = this.#work.catch(() => undefined).then(() => this.#try()) // an earlier error was already reported
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#cancel?.()
     this.#cancel = undefined
-    await this.#work.catch(() => undefined) // said to whoever waited for it
+    await this.#work.catch(() => undefined) // already reported
     if (this.#url !== undefined) await removeControlFile(this.#world.dir, this.#url)
   }
 
-  /** Looks now whether it is good still: the roots are others. */
+  /** Renews the certificate now if it is due. Call when the roots change. */
   look(): void {
     if (this.#cancel !== undefined && this.#isDue()) this.renew()
   }
 
-  /** Half of its life is over, its root issues no more, or it is not in time: a clock was set. */
+  /** A certificate is due at half its lifetime, after a root rotation, or when a clock change has made it invalid. */
   #isDue(): boolean {
     const { clock, newestRoot } = this.#world
     if (this.#written === undefined) return true

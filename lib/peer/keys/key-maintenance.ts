@@ -35,24 +35,24 @@ export interface KeyWorkWorld {
   /** Aborts when the peer stops. */
   readonly signal: AbortSignal
   self(): Pick<StoredIdentity, 'node' | 'address' | 'role'>
-  /** Undefined on a worker, and before it runs. */
+  /** Undefined on a worker, and before the manager has started. */
   manager(): Manager | undefined
   managers(): readonly ManagerAddress[]
   managerLink(deadlineMs: number): Promise<Link>
-  /** These were removed from the cluster, all there are; told again now and then. */
+  /** Receives the complete list of removed nodes, possibly more than once. */
   removed(nodes: readonly string[]): void
-  /** Shows the new certificate from now on, keeps it, and becomes what it says. */
+  /** Saves and presents the new certificate, and takes on the role that it names. */
   renewed(keys: KeyPair, answer: RenewAnswer): Promise<void>
 }
 
 const callMs = 5_000
 const renewTimeoutMs = 20_000
-/** Who was demoted hears of it within this over the links it has, and makes new ones by itself; a client has its answers by then. */
+/** Grace period before outdated links close. A demoted node learns of it and reconnects in this time; client calls finish. */
 const goodbyeMs = 1_000
-/** Between two looks at clients' certificates, which last for twelve hours. */
+/** Interval between checks of clients' certificates, which are valid for twelve hours. */
 const judgeMs = 60_000
 
-/** What a member does about keys while it runs: certificates in time, news of roots and removed nodes, the control file. */
+/** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
 export class KeyWork {
   readonly #world: KeyWorkWorld
   readonly #certificates: CertificateKeeper
@@ -89,11 +89,11 @@ export class KeyWork {
     this.#trust.start(this.#world.managers().map(({ node }) => node))
   }
 
-  /** From when this peer can become what a new certificate says. */
+  /** Starts certificate renewal. Call once the peer is able to change roles, since a new certificate may require that. */
   keepCertificate(): void {
     const { own, self } = this.#world
     this.#certificates.start()
-    if (own.credentials.role !== self().role) this.renew() // it ended in the middle of a promotion or demotion
+    if (own.credentials.role !== self().role) this.renew() // the previous run ended during a promotion or demotion
   }
 
   async stop(): Promise<void> {
@@ -107,22 +107,22 @@ export class KeyWork {
     await this.#world.own.stop()
   }
 
-  /** Once there is somebody who can issue its certificate; called again it does nothing. */
+  /** Call once a manager is available to issue the file's certificate. Idempotent. */
   async startControlFile(): Promise<void> {
     await this.#control?.start()
   }
 
-  /** Asks what this peer is to be: a new certificate says so. */
+  /** Requests a new certificate, which also determines this peer's role. */
   renew(): void {
     this.#certificates.renew()
   }
 
-  /** This peer has another role: whoever reads its control file may do other things. */
+  /** Call when this peer's role or address changes. The role determines what the file's readers may do. */
   renewControlFile(): void {
     this.#control?.renew()
   }
 
-  /** From the own tables, or from a manager. */
+  /** Applies a trust update from the local tables or from a manager. */
   learn(news: TrustNews): void {
     if (this.#isStopped) return
     const { own, pool, logger } = this.#world
@@ -137,14 +137,16 @@ export class KeyWork {
     own.save().catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the keys could not be saved'))
   }
 
-  /** Clients' calls that are under way are answered first, also the one that made this news. Operators can begin no others. */
+  /**
+   * The delay lets running client calls finish, including the call that caused the update. Revoked operators cannot start more.
+   */
   #judgeSoon(): void {
     const { pool, clock } = this.#world
     this.#cancelJudgement?.()
     this.#cancelJudgement = clock.after(goodbyeMs, () => pool.judgeClients())
   }
 
-  /** What is said of others ends links that count for too much, once they have heard of it themselves. */
+  /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */
   #hearOfRoles({ demoted, called }: TrustNews): void {
     const { own, pool, clock, logger, self } = this.#world
     const { node, address } = self()
@@ -160,8 +162,8 @@ export class KeyWork {
   }
 
   /**
-   * A manager whose certificate is not in time goes on with one of its own making until it is renewed: the cluster was off for its whole
-   * life, or it was made while a clock was ahead.
+   * A manager whose certificate is not valid now issues itself a temporary one until renewal. This happens if the cluster was off
+   * until the certificate expired, or if a clock was ahead when it was issued.
    */
   #bridge(): boolean {
     const { own, clock, logger, self, manager } = this.#world
@@ -171,18 +173,18 @@ export class KeyWork {
     if (stored === undefined || shown === undefined) return false
     const validity = readCertificate(stored)
     if (isInTime(validity, nowMs)) {
-      // The clock may have been wrong for a while. One held back is shown before it is saved only where nothing is lost by it.
+      // The clock may have been corrected. Present an unsaved certificate only if the current one is invalid anyway.
       if (!own.isHeldBack || !isInTime(shown, nowMs)) own.show(stored)
       return false
     }
     if (isInTime(shown, nowMs)) return false
-    // To the end of one that has not begun: should it be our own clock that is behind, the others take it too.
+    // Last until the stored certificate ends, so that other peers accept the temporary one even if the local clock is behind.
     const stopgap = manager()?.desk.stopgap(self().node, own.keys.publicKey, validity.notAfterMs)
     if (stopgap === undefined) return false
     const [begins, ends, now] = [validity.notBeforeMs, validity.notAfterMs, nowMs].map((atMs) => new Date(atMs).toISOString())
     logger.warn(
       { begins, ends, now },
-      'this manager’s certificate is not in time by its clock; it shows one it made itself until it is renewed',
+      'this manager’s certificate is not valid by its clock; using a self-issued one until it is renewed',
     )
     own.show(stopgap)
     return true
@@ -190,7 +192,7 @@ export class KeyWork {
 
   async #renew(keys: KeyPair): Promise<RenewAnswer> {
     const { own, pool, clock, random, signal } = this.#world
-    // The managers remember the key that asked last, and one that was given for it: a third would leave the one on disk unknown.
+    // Managers remember only the last requesting key and its replacement. A third key would displace the one on disk.
     if (own.isHeldBack) await own.save()
     const { node: id } = this.#world.self()
     const prove = (binding: Uint8Array): KeyRequest => {
@@ -199,20 +201,20 @@ export class KeyWork {
     }
     const manager = this.#world.manager()
     const askItself = async (self: Manager): Promise<RenewAnswer> => {
-      const binding = randomBytes(bindingBytes) // of no connection
+      const binding = randomBytes(bindingBytes) // a local call has no connection to bind to
       const key = own.credentials.certificate?.fingerprint ?? ''
       return await self.joining().renew({ node: id, role: 'manager', key }, prove(binding), binding)
     }
     if (manager?.leading) return await askItself(manager)
     const known = this.#world.managers().flatMap(({ node, address }) => (node === id ? [] : [address]))
-    // All it knows may be workers by now, and another one have been found since (`SeedKeeper`).
+    // All known managers may have been demoted, so include those that `SeedKeeper` has found since.
     const found = pool.links.flatMap(({ identity, dialledAt }) => (identity.role === 'manager' ? (dialledAt ?? []) : []))
     const addresses = [...new Set([...known, ...found])]
     if (addresses.length === 0) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no other manager is known', { address: 'none' })
     const over = new AbortController()
     const options = { pool, addresses, clock, random, node: id, what: 'renew', timeoutMs: renewTimeoutMs }
     const asking = AbortSignal.any([signal, over.signal])
-    // Who begins to lead has nobody to ask but itself.
+    // If this manager becomes the leader, stop asking the others and renew locally.
     if (manager !== undefined) void leads(manager, asking).then(() => over.abort())
     try {
       return await askManagers({ ...options, signal: asking }, async (link) =>
@@ -226,15 +228,15 @@ export class KeyWork {
     }
   }
 
-  /** A manager makes it itself, with or without a quorum; a worker asks for one that may do what its apps may. */
+  /** A manager issues the control certificate itself, even without a quorum. A worker requests one with its apps' permissions. */
   async #issueControl(): Promise<KeyString> {
     const { random } = this.#world
     const { address } = this.#world.self()
-    // Who only dials out is not asked itself: what it may do, its managers are asked for.
+    // A peer that only dials out cannot be reached, so its control file points to the managers.
     const addresses = address === '' ? this.#world.managers().map((each) => each.address) : [address]
     const keys = await makeKeyPair()
     const manager = this.#world.manager()
-    // One that has just begun has no records yet to issue by.
+    // A new manager cannot issue certificates until it has the cluster record.
     if (manager?.store.view().cluster === undefined) {
       const { own, trust } = await askCredential(await this.#world.managerLink(callMs), keys, undefined, random)
       return { own, trust, addresses }
@@ -251,7 +253,7 @@ export class KeyWork {
   }
 }
 
-/** Resolves when this manager leads, or at the signal. */
+/** Resolves when this manager leads or `signal` aborts. */
 async function leads(manager: Manager, signal: AbortSignal): Promise<void> {
   while (!manager.leading && !signal.aborted) await manager.newsWithin(renewTimeoutMs, signal)
 }

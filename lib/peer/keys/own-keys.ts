@@ -5,15 +5,15 @@ import type { Access } from '../../model/access.js'
 import { type Keyring, sameSecrets } from '../../model/keyring.js'
 import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../security/index.js'
 
-/** Until keys that could not be saved are tried again: a disk that was full, say. */
+/** Delay before retrying a failed save, for example on a full disk. */
 const retryMs = 5_000
 
 /** This peer's key, certificate and trust: in use on its links, and on disk when it has a directory. */
 export class OwnKeys {
   readonly credentials: Credentials
-  /** Node ids that are refused for ever, as last heard; a manager asks its own tables instead. */
+  /** The last known ids of removed nodes. A manager consults its tables instead. */
   removed: ReadonlySet<string>
-  /** Keys of datagrams as last heard; never on disk. */
+  /** The latest datagram keys. They are never written to disk. */
   keyring: Keyring | undefined
   readonly #store: KeyStore | undefined
   readonly #clock: Clock
@@ -21,7 +21,7 @@ export class OwnKeys {
   #trustVersion = 0
   #saving: Promise<void> = Promise.resolve()
   #isUnsaved = false
-  /** What is shown as soon as it is saved. */
+  /** Activates the pending certificate once it is saved. */
   #show: (() => void) | undefined
   #isRunning = false
   #cancelRetry: () => void = () => undefined
@@ -45,7 +45,7 @@ export class OwnKeys {
     return this.#stored.certificate
   }
 
-  /** True while the certificate there is could not be saved, and is not shown for that. */
+  /** True while a new certificate is unsaved and therefore not yet presented. */
   get isHeldBack(): boolean {
     return this.#show !== undefined
   }
@@ -54,7 +54,7 @@ export class OwnKeys {
     return this.#stored.dataKey
   }
 
-  /** True when a passphrase seals them on disk. */
+  /** True if a passphrase seals the keys on disk. */
   get isSealed(): boolean {
     return this.#store?.seals === true
   }
@@ -64,15 +64,15 @@ export class OwnKeys {
   }
 
   /**
-   * Taken in, or renewed. Links show the new certificate once it is on disk, as it is when this resolves: from when it was seen the one
-   * before is refused, and a crash would leave nothing else. What cannot be saved now is shown later, and `onShown` runs then.
+   * Adopts the certificate from a join or renewal. Links present it only after it is saved: once managers have seen it they
+   * refuse the old one, so a crash would lock the node out. If the save fails, `onShown` runs after a successful retry.
    */
   async certified(
     keys: KeyPair,
     { certificate, trust: told, dataKey, version }: JoinAnswer | RenewAnswer,
     onShown: () => void = () => undefined,
   ): Promise<void> {
-    // An answer may arrive after news that is later than it: a root retired meanwhile stays retired.
+    // The answer may be older than a trust update received meanwhile. It must not bring back a retired root.
     const trust = version < this.#trustVersion ? this.#stored.trust : told
     this.#stored = { ...this.#stored, keys, certificate, trust, dataKey, meeting: undefined }
     this.#show = () => {
@@ -82,7 +82,7 @@ export class OwnKeys {
     await this.save()
   }
 
-  /** Shows this certificate of the own key on links made from now on, and keeps it on no disk: a clock that was wrong leaves nothing behind. */
+  /** Presents `certificate` on new links without saving it, so that a wrong clock leaves nothing on disk. */
   show(certificate: Uint8Array): void {
     const shown = this.credentials.state.own?.certificate
     if (shown !== undefined && Buffer.compare(shown, certificate) === 0) return
@@ -96,10 +96,10 @@ export class OwnKeys {
     return new SkeinError('ERR_SKEIN_REMOVED', words, { node })
   }
 
-  /** True when it was news; what is older than known is none. */
+  /** Applies a trust update. Returns true if its version is newer than the known one. */
   learn({ trust, removed, demoted, keyring, version }: TrustNews): boolean {
     if (trust.cluster !== this.credentials.cluster || version < this.#trustVersion) return false
-    // Apart from the rest: by the same version of the record it gets none before its certificate is renewed.
+    // Take the keyring even from a known version: managers withhold it until the node has renewed its certificate.
     if (keyring !== undefined) this.keyring = sameSecrets(keyring, this.keyring)
     if (version === this.#trustVersion) return false
     this.#trustVersion = version
@@ -107,7 +107,7 @@ export class OwnKeys {
     this.credentials.demoted = new Set(demoted)
     const was = this.#stored.trust
     const isSame = was.type === 'roots' && namesOf(was) === namesOf(trust)
-    // Kept: a peer that starts while no manager can tell it refuses them too.
+    // Stored so that a restarted peer refuses these nodes even before it reaches a manager.
     this.#stored = { ...this.#stored, trust, removed, demoted }
     if (!isSame) this.credentials.replace({ trust })
     return true
@@ -123,20 +123,20 @@ export class OwnKeys {
     await this.save()
   }
 
-  /** One of the first: what it is to show and to write is known. */
+  /** Adopts a founder's certificate and the data for the first records. */
   async began(certificate: Uint8Array, trust: TrustNews['trust'], dataKey: Uint8Array, founding: Access): Promise<void> {
     this.#stored = { ...this.#stored, certificate, trust, dataKey, founding }
     this.credentials.replace({ own: { certificate, keys: this.keys }, trust })
     await this.save()
   }
 
-  /** The first record is written: what it was made from is not needed any more. */
+  /** Drops the founding data once the first records are written. */
   async founded(): Promise<void> {
     this.#stored = { ...this.#stored, founding: undefined, meeting: undefined }
     await this.save()
   }
 
-  /** From now on what cannot be saved is tried again: a peer that ended with the keys of before might find nobody who knows them. */
+  /** Enables retries of failed saves. A peer that restarted with outdated keys might be refused by every manager. */
   start(): void {
     this.#isRunning = true
   }
@@ -144,8 +144,8 @@ export class OwnKeys {
   async stop(): Promise<void> {
     this.#isRunning = false
     this.#cancelRetry()
-    if (this.#isUnsaved) await this.save().catch(() => undefined) // said when it was tried first
-    await this.#saving.catch(() => undefined) // the next process may write where this one does
+    if (this.#isUnsaved) await this.save().catch(() => undefined) // the first failure was already reported
+    await this.#saving.catch(() => undefined) // finish writing before another process takes the directory
   }
 
   /** @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */

@@ -12,13 +12,13 @@ export interface TrustFollowerWorld {
   learn(news: TrustNews): void
 }
 
-/** Lasts as long as the link: every member hears from every manager there is a link to, and holds none for it. */
+/** The stream of trust updates from each linked manager. It lasts as long as the link, but does not keep the link open. */
 export const trustCall = 'join.trust'
 
-/** Before a manager that could not tell is asked again. */
+/** Delay before reopening a stream that has ended or failed. */
 const againMs = 1_000
 
-/** Hears from every manager it is linked to which roots count and who was removed. */
+/** Receives the trusted roots and the removed nodes from every linked manager. */
 export class TrustFollower {
   readonly #world: TrustFollowerWorld
   readonly #stopping = new AbortController()
@@ -29,7 +29,7 @@ export class TrustFollower {
     this.#world = world
   }
 
-  /** `known` are managers to whom a link may be up already: they dial in as soon as this peer listens. */
+  /** @param known managers that may already be linked, since they dial as soon as this peer listens */
   start(known: readonly string[]): void {
     this.#unobserve = this.#world.pool.observe((event) => {
       if (event.type === 'up' && event.identity.role === 'manager') this.#follow(event.node)
@@ -55,12 +55,12 @@ export class TrustFollower {
   async #listen(node: string): Promise<void> {
     const { pool, clock, logger, learn } = this.#world
     const { signal } = this.#stopping
-    // Demoted, it is soon linked as a worker, whose word on this counts for nothing.
+    // A demoted manager soon reconnects as a worker, and trust data must not come from a worker.
     while (!signal.aborted && pool.link(node)?.identity.role === 'manager') {
       try {
         for await (const news of pool.stream(node, trustCall, null, { signal })) learn(readTrustNews(news))
       } catch (error) {
-        logger.debug({ node, error: messageOf(error) }, 'no news of trust')
+        logger.debug({ node, error: messageOf(error) }, 'the stream of trust updates failed')
       }
       await pause(clock, againMs, signal)
     }

@@ -1,24 +1,24 @@
-/** How far the wall clocks of other nodes are from this one's, by the times that they write into their load rows. Pure. */
+/** Estimates other nodes' wall clock offsets from the timestamps in their load rows. Pure. */
 import type { LoadRow } from '../../api/worker-rows.js'
 
 interface Estimate {
   readonly count: number
   readonly aheadMs: number
-  /** Of the statement before this one. */
+  /** The offset estimated from the previous row. */
   readonly beforeMs: number | undefined
 }
 
 /**
- * A first row that seems older than this may have lain at another manager, for as long as the node had nothing new to send. A row that is
- * sent at once takes a fraction of it.
+ * A first row that appears older than this is ignored: another manager may have held it for a long time. A fresh row arrives in a
+ * fraction of this time.
  */
 const transitMs = 2_000
 
-/** Bounded by the nodes that sent a row and were not forgotten. */
+/** Holds one entry for each node that has sent a row, until `forget`. */
 export class ClockDifferences {
   readonly #estimates = new Map<string, Estimate>()
 
-  /** The node's row as it is now. The same count again is no new statement, and says nothing new of the clock. */
+  /** Records the node's current row. A row with an unchanged `count` is a duplicate and is ignored. */
   saw(node: string, row: Pick<LoadRow, 'count' | 'wallMs'> | undefined, wallMs: number): void {
     const last = this.#estimates.get(node)
     if (row?.wallMs === undefined || last?.count === row.count) return
@@ -26,8 +26,8 @@ export class ClockDifferences {
   }
 
   /**
-   * Milliseconds, negative when the node's clock is behind; undefined: not known yet. The way of a row only makes a clock look behind, so
-   * the better of the last two estimates counts: one row that was held up is no alarm.
+   * The offset, negative if the node's clock is behind; undefined if unknown. Transit delay only lowers an estimate, so the
+   * higher of the last two is used. One delayed row then raises no alarm.
    */
   aheadMs(node: string): number | undefined {
     const last = this.#estimates.get(node)

@@ -2,7 +2,7 @@ import { ownSoftware } from '../../model/level.js'
 import type { NodeDescription } from '../../model/node.js'
 import { thisMachine } from './system-world.js'
 
-/** What this process and its machine are to the cluster. */
+/** Describes this process and its machine for the node record. */
 export function describeNode(drivers: readonly string[]): NodeDescription {
   const { hostname, os, arch, pid, cpus, memoryBytes } = thisMachine()
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }

@@ -1,13 +1,13 @@
-/** What this peer knows of itself that matters before a peer is stopped: its disk, its log, its datagrams, its certificate. */
+/** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
 import type { OwnHealth } from '../../api/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
 
 export interface HealthMeterWorld {
-  /** Of the disk with the peer's directory; undefined: it has none, or the system does not say. Never rejects. */
+  /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
   diskFreeBytes(): Promise<number | undefined>
-  /** Of all writes to the raft log since it was opened; undefined on a worker. */
+  /** Sync durations of the Raft log since it was opened; undefined on a worker. */
   syncSeconds(): Summary | undefined
-  /** Whether they pass; undefined: they are not used. */
+  /** Whether datagrams get through; undefined if they are disabled. */
   datagrams(): boolean | undefined
   certificate(): { readonly notAfterMs: number } | undefined
 }
@@ -26,7 +26,7 @@ export class HealthMeter {
     this.#world = world
   }
 
-  /** As it is now; of the disk, as the look that the sample before began has found it. */
+  /** The current health. Disk space is measured asynchronously, so it lags by one sample. */
   sample(): OwnHealth {
     const { datagrams, certificate } = this.#world
     this.#lookAtDisk()
@@ -40,7 +40,7 @@ export class HealthMeter {
     }
   }
 
-  /** One look at a time: a network disk that does not answer holds one thread, not one more with every sample. */
+  /** One query at a time, so that a hung network disk blocks only one thread. */
   #lookAtDisk(): void {
     if (this.#isLooking) return
     this.#isLooking = true
@@ -52,7 +52,7 @@ export class HealthMeter {
 
   #meterSyncs(): void {
     const now = this.#world.syncSeconds()
-    // A lower count: the log was opened anew, by a node that was demoted and promoted again.
+    // A lower count means that the log was reopened after a demotion and a promotion.
     const before = now !== undefined && this.#syncs !== undefined && this.#syncs.count <= now.count ? this.#syncs : undefined
     this.#syncs = now
     if (now === undefined) this.#syncMs = undefined

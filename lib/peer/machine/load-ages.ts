@@ -1,4 +1,4 @@
-/** How old each node's last statement of load is, by our own clock: other news of the node, of its tasks, says nothing of its meter. Pure. */
+/** Tracks the age of each node's last load report by the local clock. Task updates do not make a report fresh. Pure. */
 import type { LoadRow } from '../../api/worker-rows.js'
 
 interface Rise {
@@ -6,20 +6,20 @@ interface Rise {
   readonly atMs: number
 }
 
-/** Bounded by the nodes that said something and were not forgotten. */
+/** Holds one entry for each node that has reported, until `forget`. */
 export class LoadAges {
   readonly #rises = new Map<string, Rise>()
 
   /**
-   * The node's row as it is now; the same count again is no statement. A lower one is: the node started anew, and rows of before its
-   * start never follow those after it. Undefined: it is hidden, and comes back as old as it went.
+   * Records the node's current row. Any change of `count` is a new report: a lower count means a restart, since old rows never
+   * arrive after new ones. A hidden row (undefined) keeps its timestamp.
    */
   saw(node: string, row: Pick<LoadRow, 'count'> | undefined, nowMs: number): void {
     if (row === undefined || this.#rises.get(node)?.count === row.count) return
     this.#rises.set(node, { count: row.count, atMs: nowMs })
   }
 
-  /** Milliseconds; undefined: it never said anything. */
+  /** Undefined if the node has never reported. */
   ageMs(node: string, nowMs: number): number | undefined {
     const rise = this.#rises.get(node)
     return rise && nowMs - rise.atMs

@@ -1,4 +1,4 @@
-/** How busy this machine and this process are: sampled, smoothed, and told only when it differs or has not been told for long. */
+/** Samples and smooths the load of this machine and process. Publishes it on significant changes, and periodically. */
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../api/worker-rows.js'
 import type { Clock } from '../../base/clock.js'
 
@@ -12,9 +12,9 @@ export interface LoadMeterWorld {
   readonly clock: Clock
   cpuTimes(): CpuTimes
   memoryFreeBytes(): number
-  /** What no task reserves, and how many tasks there are. */
+  /** The unreserved resources and the number of tasks. */
   unreserved(): Pick<LoadRow, 'unreservedCpuNanos' | 'unreservedMemoryBytes' | 'tasks'>
-  /** Asked at every sample; a change of it is told with the next statement. */
+  /** Called for every sample. A change in health is published with the next report. */
   health(): OwnHealth
   tell(load: LoadRow): void
 }
@@ -22,10 +22,10 @@ export interface LoadMeterWorld {
 const sampleMs = 2_000
 /** Weight of the newest sample. */
 const newest = 0.3
-/** Told when something differs by more than this part of what was told, of all CPUs, or so many milliseconds: less is weather. */
+/** Noise thresholds: a fraction of total CPU or of free memory, and milliseconds of event loop lag. */
 const difference = 0.1
 const lagDifferenceMs = 50
-/** At least so long between two statements of the weather: a machine that is busy by turns is no reason to tell everybody each time. */
+/** Minimum time between reports caused by load changes, so that a bursty machine does not flood gossip. */
 const pauseMs = 10_000
 
 export class LoadMeter {
@@ -45,7 +45,7 @@ export class LoadMeter {
   start(): void {
     const { clock, cpuTimes, health } = this.#world
     this.#was = cpuTimes()
-    health() // it looks at the disk meanwhile, so that the first statement says what it found
+    health() // starts the disk query, so that the first report includes its result
     this.#dueMs = clock.now() + sampleMs
     this.#cancelTimer ??= clock.every(sampleMs, () => this.#sample())
   }
@@ -73,14 +73,14 @@ export class LoadMeter {
       ...health(),
       wallMs: Math.round(clock.wallMs()),
     }
-    if (this.#told !== undefined && !isNews(this.#told, load, nowMs - this.#toldMs)) return
+    if (this.#told !== undefined && !isReportDue(this.#told, load, nowMs - this.#toldMs)) return
     this.#told = load
     this.#toldMs = nowMs
     tell(load)
   }
 }
 
-function isNews(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
+function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
   if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now)) return true
   return sinceMs >= pauseMs && differs(told, now)
 }

@@ -1,4 +1,4 @@
-/** The world as a peer meets it: the real clock and chance, and this machine. */
+/** The real clock, randomness and machine. */
 import { createSocket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { statfs } from 'node:fs/promises'
@@ -7,7 +7,7 @@ import { cpus, hostname, networkInterfaces } from 'node:os'
 import { machineShare } from '../../drivers/machine-share.js'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
 
-/** The same clock and chance that `skein/raft` uses alone; ids and secrets are made from it, so it must not be guessable. */
+/** Shared with standalone `skein/raft`. The randomness makes ids and secrets, so it must be unpredictable. */
 export { processClock as systemClock, processRandom as systemRandom } from '../../raft/system.js'
 
 /** Any port would do. */
@@ -40,12 +40,12 @@ export function thisMachinesAddresses(): readonly InterfaceAddress[] {
   return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
 }
 
-/** The address of this machine from which packets to that host would go; undefined: there is no way to it. Sends nothing. */
+/** The local source address for packets to `host`; undefined if there is no route. Sends nothing. */
 export async function thisMachinesSourceTo(host: string): Promise<string | undefined> {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
   try {
     return await new Promise((resolve) => {
-      // Listeners, no callback: that one would be called for both.
+      // Use listeners: a callback to `connect` would be called for both success and failure.
       socket.once('error', () => resolve(undefined))
       socket.once('connect', () => resolve(socket.address().address))
       socket.connect(discardPort, host)
@@ -71,17 +71,17 @@ export function thisMachinesFreeMemory(): number {
   return machineShare().memoryFreeBytes
 }
 
-/** Of the disk with this path, as far as this user may fill it; undefined: the system does not say. */
+/** The space available to this user on the disk that holds `path`; undefined if unknown. */
 export async function freeDiskBytes(path: string): Promise<number | undefined> {
   try {
     const { bavail, bsize } = await statfs(path)
     return bavail * bsize
   } catch {
-    return undefined // the path is gone, which its own guard reports, or the file system knows no limits
+    return undefined // the path is gone (`DirGuard` reports that), or the file system reports no size
   }
 }
 
-/** As the system's own resolver says it, with its hosts file. */
+/** Uses the system resolver, including the hosts file. */
 export async function systemLookup(host: string): Promise<readonly string[]> {
   return (await lookup(host, { all: true })).map(({ address }) => address)
 }

@@ -2,16 +2,16 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { DatagramLane, type DatagramLaneOptions, type DatagramSocket, UdpSocket } from '../../overlay/datagram/index.js'
 
-export interface DatagramWishes extends DatagramLaneOptions {
+export interface DatagramOptions extends DatagramLaneOptions {
   /** Where the links listen. */
   readonly address: string
-  /** Undefined: UDP. */
+  /** Defaults to UDP. */
   readonly open: ((address: string) => Promise<DatagramSocket>) | undefined
   readonly logger: Logger
 }
 
-/** Sealed datagrams on the port number of the links; undefined when the system does not give it: then links alone do. */
-export async function openDatagrams({ address, open, logger, ...sealing }: DatagramWishes): Promise<DatagramLane | undefined> {
+/** Opens encrypted datagrams on the links' port number. Undefined if that fails; membership then uses links only. */
+export async function openDatagrams({ address, open, logger, ...sealing }: DatagramOptions): Promise<DatagramLane | undefined> {
   try {
     return new DatagramLane(await (open ?? UdpSocket.bind)(address), sealing)
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Who was in, on disk for the next start. */
+/** Saves the member list for the next start. */
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
@@ -9,26 +9,26 @@ import { decode, encode } from '../../wire/index.js'
 export interface MemberFileWorld {
   readonly clock: Clock
   readonly logger: Logger
-  /** Everybody as of now. */
+  /** The current member list. */
   snapshot(): MemberSnapshot
-  /** Rejects when the directory is another peer's by now. */
+  /** Rejects if the directory no longer belongs to this peer. */
   readonly checkDir?: (() => Promise<void>) | undefined
-  /** Default: whole or not at all, readable by this user alone. */
+  /** Defaults to an atomic write with mode 0600. */
   readonly write?: (file: string, bytes: Uint8Array) => Promise<void>
 }
 
-/** What is new is on disk after this, or after the pause since the last write; a crash before forgets it, and the managers tell it again. */
+/** Minimum delay before a change is written. If a crash loses the change, the managers send it again. */
 const keepAfterMs = 1_000
-/** Between two writes, and so much longer for each member: a table of ten thousand takes some megabytes. */
+/** The pause between writes grows with the member count: 10,000 members take several megabytes. */
 const pauseMs = 5_000
 const pausePerMemberMs = 1
 /** A member costs some hundred bytes. */
 const snapshotBytesMax = 64 * 1024 * 1024
 
-/** News that change nothing of what is kept. */
+/** Events that do not affect the saved list. */
 const passing: ReadonlySet<SwimEvent['type']> = new Set(['suspect', 'degraded'])
 
-/** One write at a time, and in nobody's way: however long the disk takes, nothing waits behind it. */
+/** Writes in the background, one write at a time, so that a slow disk blocks nothing. */
 export class MemberFile {
   readonly #file: string
   readonly #world: MemberFileWorld
@@ -45,7 +45,7 @@ export class MemberFile {
     this.#world = world
   }
 
-  /** Something is not any more as it was kept, unless this is news of the moment. */
+  /** Schedules a write unless the event is transient. */
   heard(type: SwimEvent['type']): void {
     if (!passing.has(type)) this.changed()
   }
@@ -55,7 +55,7 @@ export class MemberFile {
     this.#plan()
   }
 
-  /** Writes how things stand now. Any number of times. */
+  /** Writes the final state. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#end(this.#world.snapshot())
     return this.#stopped
@@ -81,7 +81,7 @@ export class MemberFile {
     })
   }
 
-  /** Never rejects: what could not be written is tried again after the pause, and said once. */
+  /** Never rejects. A failed write is logged once and retried after the pause. */
   async #write(snapshot: MemberSnapshot): Promise<void> {
     const { clock, logger, checkDir, write = writeWhole } = this.#world
     try {
@@ -90,20 +90,21 @@ export class MemberFile {
       this.#hasFailed = false
     } catch (error) {
       this.#isNew = true
-      if (!this.#hasFailed) logger.warn({ file: this.#file, error: messageOf(error) }, 'the members could not be kept')
+      if (!this.#hasFailed) logger.warn({ file: this.#file, error: messageOf(error) }, 'the member list could not be saved')
       this.#hasFailed = true
     }
     this.#nextAtMs = clock.now() + pauseMs + pausePerMemberMs * snapshot.members.length
   }
 }
 
-/** Who was kept, unless the file is missing or unreadable: then the managers say who is in. */
+/** The saved members. Undefined if the file is missing or unreadable; the managers then supply the list. */
 export async function keptMembers(file: string, logger: Logger): Promise<MemberSnapshot | undefined> {
   try {
     return readSnapshot(decode(await readFile(file), snapshotBytesMax))
   } catch (error) {
     const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT'
-    if (!isMissing) logger.warn({ file, error: messageOf(error) }, 'the kept members are unreadable; the managers will tell')
+    if (!isMissing)
+      logger.warn({ file, error: messageOf(error) }, 'the kept members are unreadable; the managers will resend them')
     return undefined
   }
 }

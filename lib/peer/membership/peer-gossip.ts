@@ -1,4 +1,4 @@
-/** Gossip as a peer takes part in it: over the links to the managers, with what the store says of nodes. */
+/** Connects gossip to a peer's manager links and to the node states in the store. */
 import type { Agent } from '../../agent/index.js'
 import { networkOf } from '../../api/endpoint-rows.js'
 import type { TaskReport } from '../../api/session.js'
@@ -40,18 +40,18 @@ export interface PeerGossipOptions {
   readonly pool: Pick<LinkPool, 'link' | 'send' | 'onMessage' | 'observe'>
   readonly clock: Clock
   readonly random: Random
-  /** Managers as last heard of. */
+  /** The last known managers. */
   managers(): readonly string[]
 }
 
-/** How often it is looked whether managers came or went without a link that said so. */
+/** Polling interval for changes of the manager list that cause no link event. */
 const lookMs = 1_000
 
-/** Managers hold everybody's rows, workers tell their own to every manager they are linked to. */
+/** Managers hold the rows of all nodes. A worker sends its own rows to every linked manager. */
 export class PeerGossip implements AsyncDisposable {
   readonly networks: NetworkGossip
   readonly endpoints: PeerEndpoints
-  /** To be told of the tasks here. */
+  /** The agent reports local tasks to this object. */
   readonly ownEndpoints: OwnEndpoints
   readonly #o: PeerGossipOptions
   readonly #gossip: Gossip
@@ -62,7 +62,7 @@ export class PeerGossip implements AsyncDisposable {
   #role: NodeRole
   #undo: (() => void)[] = []
 
-  /** Says and hears nothing until `start`. */
+  /** Sends and receives nothing until `start`. */
   constructor(options: PeerGossipOptions) {
     const { node, role, epoch, pool, clock, random } = options
     this.#o = options
@@ -73,7 +73,7 @@ export class PeerGossip implements AsyncDisposable {
       clock,
       random,
       send: (to, bytes) => pool.send(to, 'gossip', bytes),
-      // A manager passes on what others wrote; a worker speaks for itself, and hears of nobody.
+      // A manager relays other nodes' rows. In the managers' scope, a worker sends and receives only its own.
       accepts: (scope, from, owner) =>
         networkOf(scope) === undefined
           ? this.#role === 'worker' || from === owner || pool.link(from)?.identity.role === 'manager'
@@ -100,9 +100,9 @@ export class PeerGossip implements AsyncDisposable {
   start(): void {
     const { pool, clock } = this.#o
     pool.onMessage('gossip', (from, message) => {
-      // An older key of the node, from before it was promoted, may have a link beside the node's own.
+      // Ignore a second link that uses the node's key from before its promotion.
       if ((pool.link(from.node)?.identity.role ?? from.role) !== from.role) return
-      // To a worker only managers speak.
+      // A worker accepts gossip only from managers.
       if (this.#role === 'manager' || from.role === 'manager') this.#gossip.receive(from.node, message)
     })
     this.#undo.push(
@@ -120,7 +120,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#gossip.start()
   }
 
-  /** A manager begins to hold everybody's rows; a worker forgets them. */
+  /** A promoted peer starts holding the rows of all nodes. A demoted peer drops them. */
   become(role: NodeRole): void {
     this.#role = role
     this.#gossip.become(managersScope, partOf(role))
@@ -139,7 +139,7 @@ export class PeerGossip implements AsyncDisposable {
     return this.stop()
   }
 
-  /** Where this node's agent keeps the latest of each task. */
+  /** Where the agent publishes the latest report of each task. */
   get ownTasks(): { set(report: TaskReport): void; delete(id: string): void } {
     return {
       set: (report) => this.#tasks.set(report.id, taskRowOf(report)),
@@ -147,7 +147,7 @@ export class PeerGossip implements AsyncDisposable {
     }
   }
 
-  /** Tells how busy this node is, and how it is, from now on. */
+  /** Starts publishing this node's load and health. */
   meterLoad(agent: Pick<Agent, 'reserved'>, health: () => OwnHealth): void {
     const { cpus, memoryBytes } = thisMachine()
     const meter = new LoadMeter({
@@ -184,12 +184,12 @@ export class PeerGossip implements AsyncDisposable {
     }
   }
 
-  /** Everybody's tasks; on a worker its own. */
+  /** Task rows of all nodes. A worker has only its own. */
   get tasks(): Rows<TaskRow> {
     return this.#rowsOf(this.#tasks)
   }
 
-  /** How busy a node says it is; undefined: its meter did not speak lately, whatever else of the node did. */
+  /** The load that a node reports; undefined without a recent load report, even if its other rows are fresh. */
   loadOf(node: string): NodeLoad | undefined {
     const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
     if (said === undefined) return undefined
@@ -208,8 +208,8 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   /**
-   * A manager goes by raft: who is down is hidden, who was removed is refused. `isLeading`: its tables are those that count.
-   * Returns how to end it.
+   * On a manager, hides the rows of down nodes and refuses those of removed nodes. Returns an unsubscribe function.
+   * @param isLeading whether this manager's tables are authoritative
    */
   followStore(store: Pick<Store, 'view' | 'onChange'>, isLeading: () => boolean): () => void {
     const unfollow = this.networks.followStore(store, isLeading)
@@ -218,7 +218,7 @@ export class PeerGossip implements AsyncDisposable {
     const look = (): void => {
       for (const { id, state } of store.view().nodes()) {
         const standing = state === 'down' ? 'failed' : 'alive'
-        // Told at first also of those that are well: one may be hidden here since this was followed before.
+        // The first pass also reports live nodes, because an earlier `followStore` may have left one hidden.
         if (states.get(id) === standing) continue
         states.set(id, standing)
         this.#gossip.standing(id, standing, managersScope)
@@ -232,7 +232,7 @@ export class PeerGossip implements AsyncDisposable {
     }
     look()
     const unlisten = store.onChange((changes) => {
-      // None at all: a snapshot replaced everything.
+      // An empty list means that a snapshot replaced all tables.
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node' || kind === 'cluster')) look()
     })
     return () => {

@@ -1,4 +1,4 @@
-/** Membership as a peer takes part in it: over its links, with what it hears of who was removed, kept on disk for the next start. */
+/** Connects SWIM membership to a peer's links, the list of removed nodes and the member file. */
 import type { Clock } from '../../base/clock.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
@@ -14,21 +14,21 @@ export interface PeerMembershipOptions {
   readonly epoch: number
   readonly address: string
   readonly pool: LinkPool
-  /** Undefined: everything rides the links. */
+  /** If undefined, all messages go over links. */
   readonly datagrams?: SwimDatagrams | undefined
   readonly triage: Triage
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  /** Where members are kept for the next start; undefined: nowhere. */
+  /** The file that saves members for the next start; undefined for an in-memory peer. */
   readonly file: string | undefined
-  /** Rejects when the file's directory is another peer's by now. */
+  /** Rejects if the directory no longer belongs to this peer. */
   readonly checkDir?: () => Promise<void>
 }
 
 type NodeSign = NonNullable<ReturnType<NodeSigns['member']>>
 
-/** Every peer watches its neighbours on the ring and hears of all others; a leader asks it who is alive. */
+/** Each peer probes its ring neighbours and learns of other members by gossip. The leader uses this to judge liveness. */
 export class PeerMembership implements NodeSigns, AsyncDisposable {
   readonly #o: PeerMembershipOptions
   readonly #runner: SwimRunner
@@ -57,13 +57,13 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
       this.#file = new MemberFile(file, { clock, logger, checkDir, snapshot: () => this.#runner.snapshot() })
   }
 
-  /** With whom was in when this peer last ran. Says and hears nothing until `start`. */
+  /** Loads the members saved by the previous run. Sends and receives nothing until `start`. */
   static async open(options: PeerMembershipOptions): Promise<PeerMembership> {
     const { file, logger } = options
     return new PeerMembership(options, file === undefined ? undefined : await keptMembers(file, logger))
   }
 
-  /** Takes part from now on, with the links that are up already. */
+  /** Starts the protocol, using the links that are already up. */
   start(): void {
     this.#undo.push(
       this.#runner.watch(({ type, member: { id } }) => {
@@ -90,18 +90,18 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
       accusers: record.accusations.length,
       isRefused: record.accusations.some(({ saw }) => saw === 'refused'),
       sinceMs: this.#times.sinceMs(node, state, nowMs),
-      // The group hears of whom it holds alive all the time, if not we ourselves.
+      // A member that counts as alive answered some peer within `noticeMs`, though perhaps not this peer.
       heardMs: state === 'alive' ? Math.max(heardMs, nowMs - core.noticeMs) : heardMs,
     }
   }
 
-  /** Number of the start of a member that is here, suspected or not, this peer included; undefined: it is gone, or nobody told of it. */
+  /** The epoch of a live or suspected member, including this peer; undefined if the node is gone or unknown. */
   presentStart(node: string): number | undefined {
     const record = this.#runner.core.record(node as NodeId)
     return record?.state === 'dead' || record?.state === 'left' ? undefined : record?.epoch
   }
 
-  /** Everybody known of, this peer included. */
+  /** All known members, including this peer. */
   members(): MemberView[] {
     return this.#runner.members()
   }
@@ -115,19 +115,19 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
     return this.#runner.watch(({ member: { id } }) => changed(id))
   }
 
-  /** This peer is to be found elsewhere from now on. */
+  /** Announces this peer's new address. */
   moved(address: string): void {
     this.#runner.moved(address)
   }
 
-  /** These were removed from the cluster: nothing is heard from or of them again. */
+  /** Drops removed nodes and ignores further messages from or about them. */
   remove(nodes: readonly string[]): void {
     const isNew = nodes.some((node) => this.#runner.core.record(node as NodeId) !== undefined)
     this.#runner.remove(nodes)
     if (isNew) this.#file?.changed()
   }
 
-  /** Says goodbye; resolves when that has gone round. What others say is still heard. Any number of times. */
+  /** Announces that this peer leaves, and resolves when the notice has spread. Keeps receiving messages. Idempotent. */
   leave(): Promise<void> {
     this.#left ??= this.#leave()
     return this.#left
@@ -135,12 +135,12 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
 
   async #leave(): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
-    const kept = this.#file?.stop() // as it stands before the farewell
+    const kept = this.#file?.stop() // saves the list as it was before leaving
     await this.#runner.leave()
     await kept
   }
 
-  /** Says goodbye, if it has not, and falls silent. Any number of times. */
+  /** Leaves if necessary, then stops the protocol. Idempotent. */
   async stop(): Promise<void> {
     await this.leave().finally(() => this.#runner.stop())
   }

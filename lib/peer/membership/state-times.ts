@@ -1,7 +1,7 @@
-/** Fewer are not looked through. */
+/** The map is not swept below this size. */
 const sweepMin = 64
 
-/** Since when everybody is in the state they are in. Who is not known any more is forgotten by the way: at most half of all kept are such. */
+/** Records when each member entered its current state. Unknown members are swept out whenever the map has doubled. */
 export class StateTimes<State> {
   readonly #isKnown: (id: string) => boolean
   readonly #since = new Map<string, { readonly state: State; readonly atMs: number }>()
@@ -15,7 +15,7 @@ export class StateTimes<State> {
     return this.#since.size
   }
 
-  /** When it came to this state: now, if it was in another when it was last asked for. */
+  /** When the member entered `state`. Returns `nowMs` if the state differs from the previous call. */
   sinceMs(id: string, state: State, nowMs: number): number {
     const known = this.#since.get(id)
     if (known?.state === state) return known.atMs

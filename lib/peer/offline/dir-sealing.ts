@@ -2,7 +2,7 @@ import { KeyStore, type RecordSealing } from '../../security/index.js'
 import { readIdentity, stateDirAt } from '../directory/state-dir.js'
 
 /**
- * What opens the log and the tables of a stopped manager; undefined where its identity or its data key is not in the directory.
+ * The key material for a stopped manager's log and tables; undefined if the directory lacks the identity or data key.
  * @throws {SkeinError} ERR_SKEIN_LOCKED (no passphrase, or a wrong one), ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
  */
 export async function dirSealing(path: string, passphrase: string | undefined): Promise<RecordSealing | undefined> {

@@ -1,4 +1,4 @@
-/** The directory of a manager that begins with tables of its own, instead of empty ones. */
+/** Creates the directory of a founding manager whose tables are already filled. */
 import { access, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Founder } from '../../backup/index.js'
@@ -21,7 +21,7 @@ export interface PlannedFounder extends Founder {
   readonly dataKey: Uint8Array
 }
 
-export interface FounderWishes {
+export interface FounderOptions {
   readonly dir: string
   readonly name: string
   readonly nowMs: number
@@ -30,7 +30,7 @@ export interface FounderWishes {
 }
 
 /** A new cluster with keys, root and tokens of its own; writes nothing. */
-export async function planFounder({ dir, name, nowMs, random }: FounderWishes): Promise<PlannedFounder> {
+export async function planFounder({ dir, name, nowMs, random }: FounderOptions): Promise<PlannedFounder> {
   const nobody = { joinString: undefined, stored: undefined, keys: undefined }
   const plan = await planPeer({ dir, name, isNamed: true, nowMs, random, ...nobody })
   const { founding: _, ...identity } = plan.identity
@@ -39,7 +39,7 @@ export async function planFounder({ dir, name, nowMs, random }: FounderWishes): 
   assert(access !== undefined && certificate !== undefined && dataKey !== undefined, 'a founder has the first record')
   assert(raftId !== undefined, 'a founder has a raft id')
   return {
-    // Its first record is written already: it starts as a manager that comes back.
+    // The first records are already written, so the peer starts like a restarted manager.
     identity: { ...identity, format: releaseLevel, hasLog: true, epoch: 0 },
     keys: { ...plan.keys, founding: undefined },
     dataKey,
@@ -52,7 +52,7 @@ export async function planFounder({ dir, name, nowMs, random }: FounderWishes): 
   }
 }
 
-/** Of a volume's own. */
+/** Entries that a freshly formatted volume contains. */
 const notOurs = new Set(['lost+found'])
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
@@ -66,7 +66,7 @@ export async function refuseUsed(dir: string): Promise<void> {
 }
 
 /**
- * The keys are written first and the identity last: a peer refuses to start on what a crash between them leaves.
+ * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
  * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
  */
 export async function writeFounder(path: string, founder: PlannedFounder, tables: Tables): Promise<void> {
@@ -76,8 +76,8 @@ export async function writeFounder(path: string, founder: PlannedFounder, tables
     () => false,
   )
   const dir = await openStateDir(path)
-  await refuseUsed(path) // it was empty when the backup began to be read
-  // While it is open no peer starts here, nor does another restore write.
+  await refuseUsed(path) // check again: reading the backup took time
+  // The open database locks out peers and other restores.
   const storage = await LevelStorage.open(dir.db)
   let isDone = false
   try {
@@ -90,7 +90,7 @@ export async function writeFounder(path: string, founder: PlannedFounder, tables
     isDone = true
   } finally {
     await storage.close()
-    // What it held was not there before.
+    // On failure, remove only what this call created.
     const made = wasThere ? [keyFile, 'raft', 'identity.json', 'db'].map((name) => join(path, name)) : [path]
     if (!isDone) for (const each of made) await rm(each, { recursive: true, force: true })
   }
@@ -110,7 +110,7 @@ async function refuseRunning(dir: string): Promise<void> {
   try {
     await (await LevelStorage.open(stateDirAt(dir).db)).close()
   } catch (error) {
-    if (!isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) return // damaged: it is in the way all the same
+    if (!isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) return // the caller refuses a damaged database as "not empty"
     const words = `dir ${dir}: a peer runs on it; restore into a new directory. Nothing in it was changed`
     throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir }, { cause: error })
   }

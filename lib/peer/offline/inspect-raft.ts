@@ -1,4 +1,4 @@
-/** A peer's raft log looked at from outside, while the peer does not run. Changes nothing under `raft/`. */
+/** Inspects the Raft log of a stopped peer. Changes nothing under `raft/`. */
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -11,7 +11,7 @@ import { readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { dirSealing } from './dir-sealing.js'
 
 export interface RaftDirReport extends LogReport {
-  /** Where the log lies. */
+  /** The log's directory. */
   readonly dir: string
 }
 
@@ -20,23 +20,23 @@ export interface DumpOptions {
   readonly from?: number
   /** Only entries up to this index. */
   readonly to?: number
-  /** Opens the directory's keys where one seals them. */
+  /** Needed if the directory's keys are sealed. */
   readonly passphrase?: string | undefined
 }
 
-/** One line of a dump. `ops` only of a command of the store: what it does to what, never the values. */
+/** One line of a dump. For a store command, `ops` lists operations and their targets, never values. */
 export interface DumpLine {
   readonly file: string
   readonly offset: number
-  /** `sealed`: a command that does not open with the keys in this directory. */
+  /** `sealed`: a command that the keys in this directory cannot decrypt. */
   readonly type: 'command' | 'sealed' | 'data' | 'empty' | 'conf' | 'snapshot' | 'hardState' | 'seal'
   readonly index?: number
   readonly term?: number
   readonly sizeBytes?: number
-  /** A later record took its place. */
+  /** True if a later record overwrote this entry. */
   readonly replaced?: boolean
   readonly ops?: readonly string[]
-  /** Of one that is sealed: what it takes to open it. */
+  /** For a sealed entry, how to make it readable. */
   readonly remedy?: string
   readonly change?: string
   readonly vote?: number
@@ -57,7 +57,7 @@ export function verifyRaftDir(path: string): Promise<RaftDirReport> {
 }
 
 /**
- * What the log says, in the order it was written.
+ * Lists the log's records in write order.
  * @throws {SkeinError} as `verifyRaftDir`; ERR_SKEIN_LOCKED (the passphrase does not open the keys), ERR_SKEIN_DIR_UNUSABLE
  */
 export function dumpRaftDir(path: string, options: DumpOptions = {}): Promise<readonly DumpLine[]> {
@@ -72,16 +72,16 @@ export function dumpRaftDir(path: string, options: DumpOptions = {}): Promise<re
   })
 }
 
-/** A directory on which no peer can start meanwhile. */
+/** A locked directory, on which no peer can start. */
 export interface StoppedDir {
   readonly raftDir: string
-  /** For who locks the log by itself: lets go of the log's lock, not of the database's. */
+  /** Releases the log's lock for a caller that takes it itself. The database stays locked. */
   releaseLog(): Promise<void>
 }
 
 /**
- * Holds the locks of database and log while `work` looks: that of the database is the directory's for a peer, that of the log for whoever
- * uses skein/raft alone. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no log there), ERR_SKEIN_DIR_IN_USE, and what `work` throws
+ * Runs `work` under two locks. The database's lock keeps peers out; the log's lock keeps standalone skein/raft out.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no log there), ERR_SKEIN_DIR_IN_USE, and what `work` throws
  */
 export async function whileStopped<T>(path: string, work: (stopped: StoppedDir) => Promise<T>): Promise<T> {
   const raftDir = await raftDirOf(path)
@@ -102,7 +102,7 @@ export async function whileStopped<T>(path: string, work: (stopped: StoppedDir) 
   }
 }
 
-/** What `open` makes of a database, if there is one. Only looking must not create it. */
+/** Opens the database only if it exists, because an inspection must not create it. */
 async function unlessInUse<T>(path: string, database: string, open: (database: string) => Promise<T>): Promise<T | undefined> {
   if (!(await exists(database))) return undefined
   try {
@@ -134,7 +134,7 @@ async function exists(path: string): Promise<boolean> {
   )
 }
 
-/** A log under another peer's identity is refused at the start as well. */
+/** Reports segments that belong to another peer. A starting peer would refuse them too. */
 async function foreign(path: string, { segments }: LogReport): Promise<readonly Damage[]> {
   const identity = await readIdentity(stateDirAt(path))
   if (identity === undefined) return []
@@ -153,7 +153,7 @@ async function foreign(path: string, { segments }: LogReport): Promise<readonly 
   })
 }
 
-/** Opens commands of a log, or says why they stay shut. */
+/** The means to decrypt a log's commands, and the remedy to print if that fails. */
 export interface LogOpener {
   readonly sealing: LogSealing | undefined
   readonly remedy: string
@@ -167,7 +167,7 @@ export function logOpener(sealing: RecordSealing | undefined): LogOpener {
   return sealing === undefined ? { sealing: undefined, remedy: noKey } : { sealing: new LogSealing(sealing), remedy: otherKey }
 }
 
-/** Who gives no passphrase looks at what lies open. @throws {SkeinError} as `dirSealing` */
+/** If the keys are locked and no passphrase is given, only unencrypted data is shown. @throws {SkeinError} as `dirSealing` */
 async function openerOf(path: string, passphrase: string | undefined): Promise<LogOpener> {
   try {
     return logOpener(await dirSealing(path, passphrase))
@@ -208,11 +208,11 @@ function entryLine(
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy }
-    return { type: 'data', ...facts } // of somebody else's state machine
+    return { type: 'data', ...facts } // an entry of a custom state machine
   }
 }
 
-/** `kv.put colour`: what is done to what. Values may be secrets and stay out. */
+/** The operation and its target, such as `kv.put colour`. Values are omitted because they may be secrets. */
 function wordsOf(op: Op): string {
   if ('key' in op) return `${op.op} ${op.key}`
   if ('id' in op) return `${op.op} ${op.id}`

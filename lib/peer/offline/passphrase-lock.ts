@@ -1,4 +1,4 @@
-/** Puts a passphrase on the keys of a peer that does not run, and takes it off. */
+/** Sets, changes or removes the passphrase on a stopped peer's keys. */
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -7,7 +7,7 @@ import { LevelStorage } from '../../storage/index.js'
 import { removeControlFile } from '../directory/control-file-location.js'
 
 /**
- * Seals the keys in the directory: a peer starts on it only with the passphrase. Called again with `old` it changes it.
+ * Seals the directory's keys, so that a peer needs the passphrase to start. Pass `old` to change the passphrase.
  * @throws {SkeinError} ERR_SKEIN_LOCKED (sealed already, and `old` does not open it), ERR_SKEIN_INVALID_OPTION (no keys there),
  * ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_CORRUPT, ERR_SKEIN_DIR_UNUSABLE
  */
@@ -39,7 +39,7 @@ async function reseal(dir: string, old: string | undefined, next: string | undef
     }
     await store.setPassphrase(next)
     await store.write(keys)
-    // A peer that was killed left a key there; nobody reads it before the next start writes another.
+    // A killed peer may have left a key in the control file. The next start writes a new one.
     await removeControlFile({ path: dir })
   } finally {
     await lock?.close()

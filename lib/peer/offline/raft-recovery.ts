@@ -1,4 +1,6 @@
-/** Recovery of a stopped manager whose fellow managers are lost for ever: raft's members and the managers' records, together. */
+/**
+ * Recovers a stopped manager after the other managers are permanently lost. Updates Raft membership and node records together.
+ */
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { tablesOfLog } from '../../manager/index.js'
@@ -19,17 +21,17 @@ export interface LostManager {
 }
 
 export interface RaftDirRecovery extends Omit<RecoveryPlan, 'entries'> {
-  /** The node that goes on; undefined for a directory of skein/raft used alone. */
+  /** The surviving node; undefined for a directory of standalone skein/raft. */
   readonly node: string | undefined
-  /** Managers whose records go. */
+  /** The managers whose records are removed. */
   readonly managers: readonly LostManager[]
-  /** Entries that were not known to be committed, and become so. */
+  /** Entries that were not known to be committed and that the recovery commits. */
   readonly becomesCommitted: readonly DumpLine[]
   readonly state: 'planned' | 'done'
 }
 
 export interface RecoverOptions {
-  /** Opens the directory's keys where one seals them. */
+  /** Needed if the directory's keys are sealed. */
   readonly passphrase?: string | undefined
 }
 
@@ -55,7 +57,7 @@ export function recoverRaftDir(path: string, options: RecoverOptions = {}): Prom
 function recovery(path: string, { passphrase }: RecoverOptions, state: RaftDirRecovery['state']): Promise<RaftDirRecovery> {
   return whileStopped(path, async ({ raftDir: dir, releaseLog }) => {
     const identity = await readIdentity(stateDirAt(path))
-    // Without its keys a manager cannot start again either: better asked for now.
+    // Require the keys now: the manager could not restart without them anyway.
     const sealing = await dirSealing(path, passphrase)
     const options = { commands: identity === undefined ? [] : [keepOnly(identity, sealing)] }
     const { entries: _, ...plan } = await planRecovery(dir, options)
@@ -73,7 +75,7 @@ function recovery(path: string, { passphrase }: RecoverOptions, state: RaftDirRe
   })
 }
 
-/** Without it the next leader would take the lost managers back into raft, because their records are there. */
+/** The command that removes the lost managers' records. Otherwise the next leader would add them back to Raft. */
 function keepOnly({ node }: StoredIdentity, sealing: RecordSealing | undefined): Uint8Array {
   const requestId = `recover-${makeId(systemRandom)}`
   const ops = [{ op: 'cluster.recover', keep: node }] as const

@@ -8,13 +8,13 @@ import { systemClock, systemRandom, thisMachine } from '../machine/system-world.
 import { checkedAs, madeUpName } from '../options.js'
 
 export interface RestoreOptions {
-  /** Where the first manager is to live: missing or empty. */
+  /** The first manager's directory. It must be missing or empty. */
   readonly dir: string
-  /** The one that the backup was made with. */
+  /** The passphrase that the backup was made with. */
   readonly passphrase: string
   /**
-   * Name of the first manager. Under the name of a node of the old cluster it has that node's labels and availability. Default: the host's name with
-   * a random ending.
+   * The first manager's name. If a node of the old cluster had this name, the manager inherits its labels and availability.
+   * Default: the host name with a random suffix.
    */
   readonly name?: string
 }
@@ -26,24 +26,25 @@ export interface RestoredCluster {
   /** The first manager's node id. */
   readonly node: string
   readonly name: string
-  /** What the backup says of itself; `created` in ISO 8601. */
+  /** The backup's metadata; `created` is in ISO 8601. */
   readonly backup: { readonly cluster: string; readonly created: string; readonly release: string }
   readonly services: number
   readonly keys: number
   readonly secrets: number
   readonly configs: number
-  /** Names of nodes whose labels and availability wait for them. */
+  /** Names of the nodes that get their labels and availability back when they join. */
   readonly nodes: readonly string[]
 }
 
-/** What is read of the file, and taken into the tables, in one turn of the event loop. */
+/** Bytes read and loaded in one turn of the event loop. */
 const chunkBytes = 128 * 1024
 
 /**
- * Makes the directory of a manager that founds a new cluster, with what the backup holds. Start it with `createPeer({ dir })` or `skein up --dir`;
- * nothing is written before the whole backup was read and found good.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or changed),
- * ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+ * Creates the directory of a new cluster's first manager from a backup. Start it with `createPeer({ dir })` or `skein up --dir`.
+ * Nothing is written until the whole backup has been read and verified.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or
+ * changed), ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE,
+ * ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
   refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name'] satisfies (keyof RestoreOptions)[])
@@ -51,7 +52,7 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
   if (typeof dir !== 'string' || dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
   checkedAs('name', name, checkNodeName)
-  // The tables and raft's files are half of all modules: a peer that restores nothing starts without them.
+  // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [{ BackupReader, FoundedTables, headBytes, readHead }, { planFounder, refuseUsed, writeFounder }] = await Promise.all([
     import('../../backup/index.js'),
     import('./founder-dir.js'),

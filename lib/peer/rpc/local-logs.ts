@@ -3,7 +3,7 @@ import type { LogRequest } from '../../api/control.js'
 import type { LogLine } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 
-/** Lines of a task of this node, as a manager asks for them. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+/** Streams the log of a local task for a manager. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
 export function localLogs(
   agent: Agent | undefined,
   task: string,

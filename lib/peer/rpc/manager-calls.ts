@@ -1,4 +1,4 @@
-/** A manager's calls to other peers, over links, and its looks at whether somebody listens. */
+/** A manager's outgoing calls to other peers, and its TCP probes. */
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
@@ -9,9 +9,9 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import { systemClock } from '../machine/system-world.js'
 
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | 'dial'>
-/** A machine that is there answers a connection within this. */
+/** A live machine answers a connection attempt within this time. */
 const dialMs = 1_000
-/** A worker's second link follows the leader within a second: until then there is none from here. */
+/** How long to wait for a link to a worker. Its standby link moves to a new leader within a second. */
 const linkWithinMs = 1_500
 /** A line has at most five fields. */
 const lineValuesMax = 32
@@ -44,14 +44,14 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
   }
 }
 
-/** Nothing but the line: a node may send more beside it. */
+/** Validates a log line and drops any extra fields. */
 function readLogLine(value: unknown): v.InferOutput<typeof lineSchema> {
   const { success, output, issues } = v.safeParse(lineSchema, value)
   if (success) return output
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `a line of agent.logs: ${issues[0].message}`, { path: 'agent.logs' })
 }
 
-/** Resolves when there is a link to this peer, or none came in time; that is for the call to say. */
+/** Waits up to `linkWithinMs` for a link to `node`. If none comes up, the following call reports the error. */
 async function linked(
   pool: Pick<LinkPool, 'link' | 'observe'>,
   clock: Clock,

@@ -1,4 +1,4 @@
-/** What a peer answers over its links: method → handler. Each reads its parameters with suspicion. */
+/** A peer's RPC handlers, by method. Each handler validates its parameters. */
 import * as v from 'valibot'
 import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
 import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
@@ -18,13 +18,13 @@ import { read } from './read-parameters.js'
 export interface HandlerWorld {
   /** Undefined on a worker. */
   manager(): Manager | undefined
-  /** Managers as last heard of, for who asks a worker. */
+  /** The last known managers, to which a worker redirects callers. */
   managers(): readonly ManagerAddress[]
   pool(): LinkPool
   readonly clock: Clock
   /** How a worker passes its clients' calls on. */
   readonly relay: ControlCaller
-  /** Answers somebody who holds a founding token and asks whether there is a cluster. */
+  /** Handles `join.meet` from a peer that holds a founding token. */
   meet(question: unknown): Promise<unknown>
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
@@ -41,7 +41,7 @@ const short = v.pipe(v.string(), v.maxLength(255))
 const agentLogsSchema = v.object({ task: short, request: v.unknown() })
 const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), piece: v.instance(Uint8Array) })
 
-/** Their answers open the cluster to whoever has them. */
+/** Verbs that return a join token, which grants access to the cluster. */
 const tokenVerbs: ReadonlySet<string> = new Set<Verb>(['invite', 'tokens.rotate'])
 
 /** Fills `handlers`; called once, before the first link. */
@@ -67,7 +67,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
       if (own === undefined) return await world.relay.call(verb, known, head)
       const answer = forwarded ? await own.control.carryOut(verb, known, head) : await own.control.call(verb, known, head)
       if (identity.role === 'operator' && tokenVerbs.has(verb)) {
-        // The leader may have told a token that came with a new root, and this manager not have heard yet whom that root shuts out.
+        // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
         await own.confirm(deadlineMs).catch((error: unknown) => {
           throw verb === 'invite' ? error : unknownOutcome(verb, requestId, error)
         })
@@ -114,7 +114,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   })
 }
 
-/** Whose key it was a manager says of what it passes on; of anybody else the link does. */
+/** The worker on whose behalf a call is made. Only a forwarding manager may name it; otherwise the link's identity decides. */
 function workerAsking({ role, node }: Pick<Identity, 'role' | 'node'>, said: string | undefined): string | undefined {
   if (role === 'worker') return node
   return role === 'manager' ? said : undefined

@@ -1,4 +1,4 @@
-/** What came over a link, read with suspicion. */
+/** Validates untrusted RPC parameters. */
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { knownFields } from '../../wire/index.js'

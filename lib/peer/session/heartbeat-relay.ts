@@ -1,6 +1,6 @@
 /**
- * Workers' heartbeats, as a manager that does not lead passes them on: those of a tenth of a second together, since a leader is woken by
- * each message and hardly at all by what is in it. Each says how long ago it was heard, so that silence is judged as if it had come at once.
+ * A follower forwards workers' heartbeats to the leader in batches, because the leader's cost is per message, not per heartbeat.
+ * Each heartbeat carries its age, so batching does not affect failure detection.
  */
 import * as v from 'valibot'
 import type { SessionApi } from '../../api/session.js'
@@ -31,9 +31,9 @@ interface Gathered {
 }
 
 const gatherMs = 100
-/** Beats of one message; the next one begins another. */
+/** Maximum heartbeats in one batch. A full batch is sent at once. */
 const beatsMax = 1_000
-/** No longer than the worker waits for it. */
+/** Matches the worker's own timeout. */
 const relayMs = 5_000
 
 const short = v.pipe(v.string(), v.maxLength(255))
@@ -76,7 +76,7 @@ export class BeatRelay {
     return gathered
   }
 
-  /** The links are gone: whoever waits hears it, and no timer is left. */
+  /** Flushes all batches when the pool stops, so that callers get an error and no timer remains. */
   #passOnAll(): void {
     for (const leader of [...this.#gathered.keys()]) this.#passOn(leader)
   }
@@ -111,7 +111,7 @@ export class BeatRelay {
   }
 }
 
-/** What the leader answers to beats that were passed on: to each its own, in their order. */
+/** The leader's handler for a batch. Returns one answer for each heartbeat, in order. */
 export async function answerBeats(api: Pick<SessionApi, 'beat'>, value: unknown): Promise<readonly unknown[]> {
   const { beats } = read(beatsSchema, value)
   return await Promise.all(

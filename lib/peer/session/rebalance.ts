@@ -1,20 +1,20 @@
 /**
- * A worker's way back to its own manager. Managers that restart one after another leave all workers with the one that restarted first:
- * each of them goes back to the first in its own order, so that they spread as they would have at first. Nothing is hurried: a manager
- * has to be steady, each worker goes at a moment of its own, and its session stands while only the way to the leader changes.
+ * Moves a worker's session back to its home manager, the first in the worker's rendezvous order. Without this, a rolling restart
+ * leaves all workers on the manager that restarted first. Each worker moves at a random time, and only over a stable link. The
+ * session stays open; only its route to the leader changes.
  */
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
-/** Everything the next step depends on. Times by our own clock. */
+/** The planner's input. Times are from the local clock. */
 export interface HomingView {
-  /** First in this worker's order of managers; undefined: none is known. */
+  /** The worker's preferred manager; undefined if no manager is known. */
   readonly home: string | undefined
-  /** Through whom the session goes. */
+  /** The manager that currently carries the session. */
   readonly through: string
-  /** Since when both of these are what they are, or since the last try. */
+  /** When `home` or `through` last changed, or the last attempt ended. */
   readonly sinceMs: number
   /** Drawn from [0, 1) for each try. */
   readonly draw: number
@@ -24,20 +24,20 @@ export interface HomingView {
 }
 
 export interface HomingPlan {
-  /** `try`: hold a link to `home`; `move`: it is steady, the session may go through it; `give-up`: it cannot be linked, let go. */
+  /** `try`: open a link to `home`. `move`: the link is stable, so move the session. `give-up`: release the link. */
   readonly act: 'none' | 'try' | 'move' | 'give-up'
   readonly lookAtMs: number
 }
 
-/** Managers restart one after another: who has just lost its manager waits until that is likely over. */
+/** A worker that lost its manager waits this long, so that a rolling restart is probably over. */
 export const settleMs = 30_000
-/** Workers go home within this, each at a moment of its own: of 10,000 some hundred a second, half of what a leader lets in. */
+/** Moves are spread over this time. 10,000 workers then make about 170 moves a second, below a leader's admission rate. */
 export const spreadMs = 60_000
-/** A link that stood for so long will. */
+/** A link that stays up this long counts as stable. */
 const steadyMs = 3_000
 const trialMs = 10_000
 const trialLookMs = 500
-/** The list of managers is looked at again. */
+/** Polling interval for changes of the manager list. */
 const idleLookMs = 5_000
 
 /** The next step, and when to plan again. Pure. */
@@ -55,18 +55,18 @@ export interface HomingWorld {
   readonly clock: Clock
   readonly random: Random
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'link'>
-  /** First in this worker's order of managers. */
+  /** The worker's preferred manager. */
   home(): ManagerAddress | undefined
-  /** Through whom the session goes now. */
+  /** The manager that currently carries the session. */
   through(): string
-  /** Whether the session is known there. */
+  /** Whether a heartbeat for the session succeeds through `manager`. */
   isKnownAt(manager: string): Promise<boolean>
   move(to: ManagerAddress): void
 }
 
 const user = 'homing'
 
-/** Carries the plan out, for as long as one session stands. */
+/** Runs `planHoming` for the lifetime of one session. */
 export class Homing {
   readonly #world: HomingWorld
   #home: ManagerAddress | undefined
@@ -85,14 +85,14 @@ export class Homing {
     this.#look()
   }
 
-  /** Any number of times. */
+  /** Idempotent. */
   stop(): void {
     this.#isOver = true
     this.#cancel?.()
     this.#letGo()
   }
 
-  /** As of the last look: the session goes through another manager than its own. */
+  /** Whether, at the last check, the session went through a manager other than its home. */
   get isAway(): boolean {
     return !this.#isOver && this.#home !== undefined && this.#home.node !== this.#through
   }

@@ -24,75 +24,79 @@ export interface SessionFinderWorld {
   readonly pool: Pick<LinkPool, 'call' | 'stream' | 'keep' | 'release' | 'link' | 'observe' | 'doubt'>
   readonly clock: Clock
   readonly random: Random
-  /** Undefined on a worker, and on a manager that never heard of a leader yet. */
+  /** Undefined on a worker, and on a manager that has not yet seen a leader. */
   manager(): KnownManager | undefined
-  /** Managers as last heard of. */
+  /** The last known managers. */
   managers(): readonly ManagerAddress[]
 }
 
 export interface FoundSession {
   readonly api: SessionApi
-  /** Aborts when this way to the leader is gone. */
+  /** Aborts when this route to the leader is lost. */
   readonly closed: AbortSignal
 }
 
-/** A manager that does not answer within this is passed over. */
+/** A manager that does not answer within this time is skipped. */
 const callMs = 5_000
 /**
- * How long a manager waits for a leader to be known before it says that there is none, to its own agent and to workers that ask:
- * an election ends well within it, and nobody has to guess when to ask again.
+ * How long a manager holds a session request while no leader is known. An election normally ends well within this time, so agents
+ * need not guess when to retry.
  */
 export const leaderWaitMs = 1_000
-/** Workers that lost the same manager come to the next one within this, not all at once. */
+/** Workers that lost the same manager spread their reconnects over this time. */
 const switchWithinMs = 100
-/** The link that is only held ready is made within this: handshakes are what costs managers most. */
+/** Standby links are spread over this time, because handshakes are a manager's largest cost. */
 const standbyWithinMs = 1_000
 
-/** What went out over the way before is answered over it, or counts as lost. */
+/** How long the old link is kept after a move, so that calls in flight can finish. */
 const lingerMs = 10_000
 
-/** Through which manager a session goes; that may be another one while it stands. */
+/** A session's route to the leader. The manager may change while the session stays open. */
 interface Way {
   manager: ManagerAddress
-  /** A manager's that cannot reach the leader itself, through one that can. */
+  /** True if this peer is a manager that reaches the leader only through another manager. */
   isDetour: boolean
   isOpen: boolean
-  /** Aborts when it goes through another one. */
+  /** Aborts when the session moves to another manager. */
   moved: AbortController
-  /** Aborts when there is no way any more. */
+  /** Aborts when the route is lost. */
   readonly closed: AbortController
 }
 
 /**
- * Finds the way to the leader for the agent. On a manager: itself, or the leader it knows; while it knows none, any other manager it has
- * a link to, as that one may, and in time again the leader (`homing`). On a worker: any manager, since each passes
- * sessions on; which one is drawn from the ids, so that workers spread. A second link is held ready: to the leader if the session
- * is with another manager (it reaches every worker so), else to the next in line. A worker that loses its manager goes on over it,
- * without a dial, and in time goes back (`homing`).
+ * Finds the agent's route to the leader.
+ *
+ * A manager connects to the leader directly. While it knows no leader, it goes through any linked manager.
+ *
+ * A worker can use any manager, since all of them relay sessions; hashing the ids spreads the workers. It keeps a standby link,
+ * so that it can fail over without dialling. That link goes to the leader, which thus reaches every worker, or to the next
+ * manager if the session is already on the leader.
+ *
+ * In both cases `rebalance.ts` later restores the preferred route.
  */
 export class SessionFinder {
   readonly #world: SessionFinderWorld
   /** The cluster refused this node for good. */
   #refused: SkeinError | undefined
-  /** With whom the session is, or was last. */
+  /** The manager of the current or most recent session. */
   #session: ManagerAddress | undefined
   #standby: ManagerAddress | undefined
-  /** Who leads, as the last session's manager said. */
+  /** The leader, as reported when the last session opened. */
   #leader: string | undefined
-  /** Asked in vain since a session last opened. */
+  /** Managers tried since a session last opened. */
   readonly #tried = new Set<string>()
   /** Calls of the present session that wait for an answer. */
   #calls = { unanswered: 0 }
   #cancelStandby: (() => void) | undefined
   #homing: Homing | undefined
-  /** Of the present session. */
+  /** The current session's route. */
   #way: Way | undefined
-  /** Times a session went on through its own manager while it stood. */
+  /** How often an open session has moved to its home manager. */
   moves = 0
-  /** Lets the link go that the session has left. */
+  /** Releases the link that the session used before its last move. */
   #leave: (() => void) | undefined
 
-  /** A session is open, and goes through another manager than its own; on a manager: than the leader. */
+  /** Whether an open session goes through a manager other than its home. A manager's home is the leader. */
   get isAway(): boolean {
     const way = this.#way
     if (way?.isDetour !== true) return this.#homing?.isAway === true
@@ -114,7 +118,7 @@ export class SessionFinder {
     const wasUnanswered = this.#calls.unanswered > 0
     const target = leader ?? this.#nextManager(manager === undefined ? this.#line() : this.#linked())
     if (leader === undefined) this.#hold(target)
-    // Whatever cut this node off from one manager may have cut it off from all: the link to the next may be as stuck.
+    // The fault that cut off one manager may affect all of them, so the next link may be stuck too.
     if (wasUnanswered) this.#world.pool.doubt(target.node)
     const isDetour = manager !== undefined && leader === undefined
     const way: Way = { manager: target, isDetour, isOpen: false, moved: new AbortController(), closed: new AbortController() }
@@ -122,16 +126,16 @@ export class SessionFinder {
     return { api: this.#remoteSession(way), closed: this.#closedWith(way, signal) }
   }
 
-  /** Not all workers at once, and each without a guess when to ask. */
+  /** Adds jitter, so that workers do not all reconnect at once. */
   async #spread(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#world
     if (this.#session !== undefined) await pause(clock, random() * switchWithinMs, signal)
   }
 
-  /** First those not asked in vain, of these first whoever there is a link to, then by the order drawn from the ids. */
+  /** Picks among untried managers, preferring linked ones, in rendezvous order. */
   #nextManager(line: readonly ManagerAddress[]): ManagerAddress {
     const { pool } = this.#world
-    // It lives, by its link, and does not answer: another one first.
+    // The last manager left calls unanswered although its link may be up. Try another first.
     if (this.#session !== undefined && this.#calls.unanswered > 0) this.#tried.add(this.#session.node)
     if (line.every(({ node }) => this.#tried.has(node))) this.#tried.clear()
     const untried = line.filter(({ node }) => !this.#tried.has(node))
@@ -145,7 +149,7 @@ export class SessionFinder {
   #line(): readonly ManagerAddress[] {
     const { node, managers } = this.#world
     return managers()
-      .filter((manager) => manager.node !== node) // itself, while it is on the way to be one
+      .filter((manager) => manager.node !== node) // this node is listed while it is being promoted
       .map((manager) => ({ manager, weight: createHash('sha256').update(`${node} ${manager.node}`).digest('hex') }))
       .sort((a, b) => (a.weight < b.weight ? -1 : 1))
       .map(({ manager }) => manager)
@@ -156,17 +160,17 @@ export class SessionFinder {
     return this.#line().filter(({ node }) => this.#world.pool.link(node) !== undefined)
   }
 
-  /** Undefined: it cannot be reached from here, but perhaps from another manager. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  /** Undefined if no leader is known here but another manager may reach one. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   async #leaderOf(manager: KnownManager, signal: AbortSignal): Promise<ManagerAddress | undefined> {
     const leader = await manager.leaderWithin(leaderWaitMs, signal)
-    // Elected itself, its duties are about to begin; or there is nobody else to ask.
+    // Either this node was just elected and is not serving yet, or no other manager is linked.
     if (leader === this.#world.node || (leader === undefined && this.#linked().length === 0)) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known yet', { leader: undefined })
     }
     return leader === undefined ? undefined : addressOf(manager, leader)
   }
 
-  /** Where the session belongs: a worker's with the first in its line, a manager's with the leader. */
+  /** The preferred manager: for a worker the first in rendezvous order, for a manager the leader. */
   #home(): ManagerAddress | undefined {
     const manager = this.#world.manager()
     if (manager === undefined) return this.#line()[0]
@@ -174,17 +178,17 @@ export class SessionFinder {
     return leader === undefined || leader === this.#world.node ? undefined : addressOf(manager, leader)
   }
 
-  /** Managers keep their mesh themselves; others keep the link of their session. */
+  /** Keeps the session's link open. A manager's link to the leader needs no hold, because the mesh keeps it. */
   #hold(next: ManagerAddress): void {
     const { pool } = this.#world
     const before = this.#session
     this.#session = next
-    // Kept before the other is let go: it may be the same link.
+    // Keep before releasing: both may be the same link.
     pool.keep(next.node, next.address, 'session')
     if (before !== undefined && before.node !== next.node) pool.release(before.node, 'session')
   }
 
-  /** What was held as a worker a manager does not need: its mesh reaches them all. */
+  /** Releases the links held as a worker. A manager's mesh already reaches all managers. */
   #letGo(): void {
     const { pool } = this.#world
     this.#cancelStandby?.()
@@ -194,12 +198,12 @@ export class SessionFinder {
     this.#standby = undefined
   }
 
-  /** The session is open: the other link is made or moved, in its own time, and the session may go home. */
+  /** Schedules the standby link and starts rebalancing for a newly opened session. */
   #opened(way: Way, { session, leader }: SessionOpened): void {
     this.#tried.clear()
     this.#leader = leader
     way.isOpen = true
-    // The answer came after the link was lost, or we stopped: nobody would end what begins here.
+    // If the route closed before the answer arrived, nothing would cancel the timers started below.
     if (way.closed.signal.aborted || (this.#world.manager() !== undefined && !way.isDetour)) return
     this.#planStandby()
     const { clock, random, pool } = this.#world
@@ -215,7 +219,7 @@ export class SessionFinder {
           await this.#beat(manager, session)
           return true
         } catch {
-          // Whatever the reason, the way there is now is as good as it was.
+          // On any error the session stays on its current route.
           return false
         }
       },
@@ -224,18 +228,18 @@ export class SessionFinder {
     this.#homing.start()
   }
 
-  /** The list of managers may be another: the one that is held ready may be none any more. */
+  /** Call when the manager list may have changed: the standby node may no longer be a manager. */
   heardManagers(): void {
     if (this.#way?.isOpen && !this.#way.closed.signal.aborted) this.#planStandby()
   }
 
   #planStandby(): void {
     const { clock, random, manager } = this.#world
-    if (manager() !== undefined) return // it has a link to every other
+    if (manager() !== undefined) return // a manager is already linked to all other managers
     const inLine = this.#line().filter(({ node }) => node !== this.#session?.node)
     const next = inLine.find(({ node }) => node === this.#leader) ?? inLine[0]
     this.#cancelStandby?.()
-    // The first is made at once: a worker that starts comes alone, those that lost a manager come all together.
+    // The first standby link needs no jitter: workers start one by one, but lose a manager all at once.
     const delayMs = this.#standby === undefined ? 0 : random() * standbyWithinMs
     if (next?.node === this.#standby?.node && next?.address === this.#standby?.address) return
     this.#cancelStandby = clock.after(delayMs, () => {
@@ -247,7 +251,7 @@ export class SessionFinder {
     })
   }
 
-  /** The same session through another manager, over a link that stands: its assignments are told anew, its next words go there. */
+  /** Moves the open session to an already linked manager. The assignment stream restarts there. */
   #move(way: Way, to: ManagerAddress): void {
     const { clock, pool } = this.#world
     const { manager: before, moved } = way
@@ -282,7 +286,7 @@ export class SessionFinder {
     undo.push(
       this.#world.pool.observe((event) => {
         const { node } = way.manager
-        // Missed: nobody answers there; whoever waits for that link should ask another.
+        // 'missed' is a failed dial. End the route, so that the agent tries another manager.
         if (event.type === 'missed' && event.node === node && isRefusalOf(this.#world.node, event.error))
           this.#refused = event.error
         if ((event.type === 'down' || event.type === 'missed') && event.node === node) end()
@@ -305,7 +309,7 @@ export class SessionFinder {
     return await this.#world.pool.call(manager, method, params, { deadlineMs: callMs })
   }
 
-  /** On a channel of its own: what else goes to that manager, however large, must not make this node look silent. */
+  /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
   async #beat(manager: string, session: string): Promise<unknown> {
     return await this.#world.pool.call(manager, 'session.beat', { session }, { deadlineMs: callMs, channel: 'session' })
   }
@@ -329,8 +333,8 @@ export class SessionFinder {
           this.#opened(way, opened)
           return opened
         } catch (error) {
-          // The leader lets them in one by one: another manager would only ask the same leader, over a link still to be made.
-          // And a link that was replaced is better than any before.
+          // Retry the same manager if its link was just replaced, or if the leader is limiting registrations. Another manager
+          // would need a new link and would ask the same leader.
           const isBack = isSkeinError(error, 'ERR_SKEIN_LINK_LOST') && this.#world.pool.link(way.manager.node) !== undefined
           if (isBack || isSkeinError(error, 'ERR_SKEIN_BUSY')) this.#tried.delete(way.manager.node)
           throw error
@@ -344,7 +348,7 @@ export class SessionFinder {
     }
   }
 
-  /** One stream over one way after another; each begins with everything. */
+  /** Continues the stream across moves. Each new route begins with the complete assignment. */
   async *#assignments(way: Way, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     for (;;) {
       const { manager, moved } = way
@@ -365,8 +369,8 @@ export class SessionFinder {
 }
 
 /**
- * Whether what a manager now knows of the leader ends its session's way. A detour that stands outlasts a leader that comes and goes: only
- * `homing` ends it, once that one is steady.
+ * Whether a leader change ends the route of a manager's session. An open detour survives a flapping leader; `Homing` moves it
+ * once the link to the leader is stable.
  */
 function isOvertaken({ manager, isDetour, isOpen }: Way, leader: string | undefined, self: string): boolean {
   if (!isDetour) return leader !== manager.node
@@ -377,7 +381,7 @@ function addressOf(manager: KnownManager, node: string): ManagerAddress {
   return manager.managers().find((each) => each.node === node) ?? { node, address: '' }
 }
 
-/** The leader's own agent talks to the dispatcher beside it, whichever serves the present term. */
+/** The leader's own agent calls the current term's dispatcher directly. */
 function localSession(manager: Pick<Manager, 'sessions'>): SessionApi {
   return {
     open: async (node, hello) => await manager.sessions().open(node, hello),

@@ -1,6 +1,6 @@
 /**
- * What a peer answers to workers' sessions. Any manager holds a worker's session: the leader itself, the others by passing each call on
- * to the leader over the managers' mesh, so that a worker whose manager is lost goes on over a link it has already.
+ * RPC handlers for workers' sessions. The leader serves the calls, and other managers forward them to it. A worker that loses its
+ * manager can therefore continue over any manager link that it already has.
  */
 
 import * as v from 'valibot'
@@ -52,7 +52,7 @@ const helloSchema = v.object({
 })
 const sessionSchema = v.object({ session: short })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })
-/** What a manager passes on: for which node, and its words as they came. */
+/** A forwarded call: the worker's node id and its parameters. */
 const relayedSchema = v.object({ node: short, params: v.unknown() })
 
 /** A relayed call takes no longer than the caller waits for it. */
@@ -80,7 +80,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
 
   for (const act of ['open', 'report', 'leave'] as const) {
     handlers.set(`session.${act}`, async (given, { identity, signal }) => {
-      // Read before it is passed on: what breaks a decoder would else break the link between managers.
+      // Validate before forwarding: input that breaks a decoder would otherwise break the link between managers.
       const params = wordsOf(act, given)
       if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
       const leader = relayTo(manager())
@@ -93,11 +93,11 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
     handlers.set(`relay.${act}`, async (value, { signal }) => {
       const { node, params } = read(relayedSchema, value)
       if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
-      // Never passed on twice: two managers that take each other for the leader must not play ball.
+      // Forward at most once: two managers that each take the other for the leader would loop.
       return await perform(act, node, params)
     })
   }
-  // Its signal is not asked for: beats are what a leader hears most, and one signal would cost more than one of them.
+  // Do not read `signal` here: heartbeats are the most frequent call, and creating a signal costs more than handling one.
   handlers.set('session.beat', async (params, { identity }) => {
     const { session } = read(sessionSchema, params)
     const leader = relayTo(manager())
@@ -117,13 +117,13 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
   })
 }
 
-/** The manager to pass a worker's words on to; undefined: this one answers, or refuses, itself. */
+/** The leader to forward to; undefined if this manager answers or refuses the call itself. */
 function relayTo(manager: Manager): string | undefined {
   const leader = manager.leaderNode()
   return manager.leading || leader === manager.node ? undefined : leader
 }
 
-/** A leader that is lost on the way is for the worker what one that steps down is. */
+/** Reports an unreachable leader to the worker as ERR_SKEIN_NOT_LEADER, as if the leader had stepped down. */
 async function passedOn<T>(work: Promise<T>): Promise<T> {
   try {
     return await work

@@ -1,6 +1,6 @@
 import type { RaftRunnerMetrics, Summary } from '../../raft/index.js'
 
-/** Metrics that say how something is now; every other number counts. */
+/** All other numeric metrics are counters. */
 const gauges: ReadonlySet<keyof RaftRunnerMetrics> = new Set([
   'isLeader',
   'hasLeader',
@@ -17,7 +17,7 @@ const gauges: ReadonlySet<keyof RaftRunnerMetrics> = new Set([
   'walSegments',
 ])
 
-/** Raft's metrics under the names that a peer gives all of its own: `skein_raft_`, lower case, counts with `_total`. */
+/** Raft's metrics under their public names: prefix `skein_raft_`, snake case, and `_total` for counters. */
 export function raftMetricsOf(metrics: RaftRunnerMetrics): Readonly<Record<string, number | Summary>> {
   return Object.fromEntries(Object.entries(metrics).map(([name, value]) => [publicName(name, typeof value), value]))
 }

@@ -1,4 +1,4 @@
-/** When a whole cluster stops, the last to go have nobody who could record what they say, and need not wait for an answer. */
+/** Detects that the whole cluster is stopping, so that the last peers do not wait for writes that cannot commit. */
 import type { Membership } from '../../dispatcher/index.js'
 
 export interface DesertionWorld {
@@ -9,7 +9,7 @@ export interface DesertionWorld {
   managers(): readonly string[]
 }
 
-/** Whether so many have said goodbye that nothing can be recorded any more. Who is only silent may come back. */
+/** Whether so many managers have left that no quorum remains. A silent manager does not count, because it may return. */
 export function isDeserted({ membership, voters, managers }: DesertionWorld): boolean {
   const hasLeft = (node: string): boolean => membership.member(node)?.state === 'left'
   const voting = voters()
@@ -18,7 +18,7 @@ export function isDeserted({ membership, voters, managers }: DesertionWorld): bo
   return known.length > 0 && known.every(hasLeft)
 }
 
-/** Calls back once it is so; returns how to stop looking. */
+/** Calls `act` when `isDeserted` holds. Returns an unsubscribe function. */
 export function whenDeserted(world: DesertionWorld, act: () => void): () => void {
   const look = (): void => {
     if (isDeserted(world)) act()

@@ -5,24 +5,27 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 
-export interface DrainWishes {
+export interface DrainOptions {
   readonly node: string
-  /** Asked in the node's own name. */
+  /** Makes its calls as the node itself, not as an operator. */
   readonly nodes: Cluster['nodes']
   readonly clock: Clock
   readonly logger: Logger
   readonly timeoutMs: number
-  /** Aborts once nobody is left who could move them. */
+  /** Aborts once no quorum remains to move the tasks. */
   readonly deserted?: AbortSignal
-  /** It is active, so this is for the stop alone: `Undraining` takes it back. Told before it is drained: who stops may be killed, and the answer be lost. */
+  /**
+   * Records that an active node is drained only in order to stop, so that `Undraining` reverts it. Called before the drain,
+   * because the process may be killed or the answer lost.
+   */
   draining(): Promise<void>
 }
 
 const lookMs = 100
 
 /** Moves the node's tasks elsewhere before it stops; gives up after `timeoutMs`. Never rejects. */
-export async function drainNode(wishes: DrainWishes): Promise<void> {
-  const { node, nodes, logger, timeoutMs, draining, deserted } = wishes
+export async function drainNode(options: DrainOptions): Promise<void> {
+  const { node, nodes, logger, timeoutMs, draining, deserted } = options
   const call = { deadlineMs: Math.min(timeoutMs, deadlineMsMax), ...(deserted && { signal: deserted }) }
   const keep = async (): Promise<boolean> => {
     try {
@@ -31,7 +34,7 @@ export async function drainNode(wishes: DrainWishes): Promise<void> {
     } catch (error) {
       logger.warn(
         { error: messageOf(error) },
-        'that this node is drained only to stop could not be kept: it may have to be activated',
+        'could not save that this drain is temporary: the node may have to be activated after its restart',
       )
       return false
     }
@@ -40,7 +43,7 @@ export async function drainNode(wishes: DrainWishes): Promise<void> {
     const { availability } = await nodes.get(node, call)
     const isKept = availability !== 'active' || (await keep())
     if (availability !== 'drain') await nodes.drain(node, call)
-    await tasksGone(wishes, call)
+    await tasksGone(options, call)
     if (!isKept) await keep() // the disk may have room again
   } catch (error) {
     if (deserted?.aborted) logger.info({ node }, 'the whole cluster stops: its tasks end with it')
@@ -48,7 +51,7 @@ export async function drainNode(wishes: DrainWishes): Promise<void> {
   }
 }
 
-async function tasksGone({ node, nodes, clock, timeoutMs }: DrainWishes, call: Call): Promise<void> {
+async function tasksGone({ node, nodes, clock, timeoutMs }: DrainOptions, call: Call): Promise<void> {
   const endMs = clock.now() + timeoutMs
   for (;;) {
     const { tasks } = await nodes.get(node, call)

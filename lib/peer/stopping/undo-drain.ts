@@ -1,15 +1,15 @@
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import type { DrainWishes } from './drain-node.js'
+import type { DrainOptions } from './drain-node.js'
 
-export interface UndrainingWorld extends Pick<DrainWishes, 'node' | 'nodes' | 'clock' | 'logger'> {
-  /** It is taken back, or that is an operator's to do: nothing is left to do here. */
+export interface UndrainingWorld extends Pick<DrainOptions, 'node' | 'nodes' | 'clock' | 'logger'> {
+  /** Called once the drain is undone, or turns out to need an operator. */
   done(): Promise<void>
 }
 
 const againMs = 5_000
 
-/** Lets a node take tasks again that was drained only to stop: also if no manager can record it as it starts. */
+/** Reactivates a node that drained itself in order to stop. Retries in the background if the write fails at startup. */
 export class Undraining {
   readonly #world: UndrainingWorld
   readonly #stopping = new AbortController()
@@ -36,7 +36,9 @@ export class Undraining {
     while (!signal.aborted && !(await this.#try()))
   }
 
-  /** Also if it seems to be active: a drain whose answer was lost may still be on its way. An operator's word, from before or since, stays. */
+  /**
+   * Activates even a node that appears active, since an unanswered drain may still commit. An operator's drain or pause stays.
+   */
   async #activate(): Promise<void> {
     const { node, nodes, logger } = this.#world
     try {
@@ -56,12 +58,15 @@ export class Undraining {
     const { signal } = this.#stopping
     try {
       if (!this.#isActivated) await this.#activate()
-      this.#isActivated = true // the disk may be full for long, and the app have said something since
+      this.#isActivated = true // activate only once: the app may drain the node while a full disk keeps `done` failing
       await done()
       return true
     } catch (error) {
       if (!signal.aborted)
-        logger.warn({ error: messageOf(error) }, 'this node was drained to stop it, and is still; trying again to activate it')
+        logger.warn(
+          { error: messageOf(error) },
+          'this node was drained to stop it, and is still drained; trying again to activate it',
+        )
       return false
     }
   }

@@ -9,29 +9,29 @@ const bound = '0.0.0.0:7946'
 const told = '10.0.0.1:7946'
 const others = ['10.0.0.7:7946']
 
-t.test('an address stands while the machine has it, whatever else comes', async (t) => {
+t.test('the address is kept while the machine has it, even if others appear', async (t) => {
   t.same(findAddress(told, told, bound, [lo, v4('10.0.9.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
 })
 
-t.test('an address that was gone for a while is the one to be found at again', async (t) => {
+t.test('the original address is used again when it returns', async (t) => {
   const standIn = '203.0.113.9:7946'
   t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9'), v4('10.0.0.1')], others), { state: 'found', address: told })
   t.same(findAddress(told, standIn, bound, [lo, v4('203.0.113.9')], others), { state: 'found', address: standIn })
 })
 
-t.test('once it is gone, the next one is that from which the other managers are reached', async (t) => {
+t.test('a lost address is replaced by the one that routes to the other managers', async (t) => {
   const now = [lo, bridge, v4('10.0.0.2')]
   t.same(findAddress(told, told, bound, now, [...others, '127.0.0.1:1', 'a.example:7946', '']), {
     state: 'asks-routes',
     to: ['10.0.0.7'],
   })
   t.same(findingByRoute([undefined, '10.0.0.2'], bound, now), { state: 'found', address: '10.0.0.2:7946' })
-  t.same(findingByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a bridge to own containers is none')
+  t.same(findingByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a container bridge is not used')
   t.same(findingByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
   t.same(findAddress(told, told, bound, now.slice(2), []), { state: 'found', address: '10.0.0.2:7946' }, 'nobody else is there')
 })
 
-t.test('a machine without an address has none, and one that only ever had loopback keeps that', async (t) => {
+t.test('a machine can lose all addresses, but a loopback-only machine keeps loopback', async (t) => {
   t.same(findAddress(told, told, bound, [lo, v4('169.254.3.4')], others), { state: 'nowhere' })
   t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo], []), { state: 'found', address: '127.0.0.1:7946' })
   t.same(findAddress('127.0.0.1:7946', '127.0.0.1:7946', bound, [lo, v4('10.0.0.1')], []), { state: 'found', address: told })
@@ -57,7 +57,7 @@ t.test('an address that comes and goes moves the peer at most every half minute'
   t.ok(moves.every((second, at) => at === 0 || second - (moves[at - 1] as number) >= 30))
 })
 
-t.test('that there is no address is said once, until there is one again', async (t) => {
+t.test('a lost address is reported once for each outage', async (t) => {
   const core = new AddressCore('a:1')
   const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.look(0, each)?.type)
   t.same(said, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])

@@ -38,7 +38,7 @@ function world(more: Partial<AddressWorld> = {}) {
   return { clock, stopping, machine, told, warned, pass }
 }
 
-t.test('a running peer whose machine gets another address tells it within seconds, once', async (t) => {
+t.test('a running peer announces a new address once, within seconds', async (t) => {
   const { machine, told, warned, pass } = world()
   await pass(10_000)
   t.same(told, [])
@@ -49,7 +49,7 @@ t.test('a running peer whose machine gets another address tells it within second
   t.same([told.length, warned.length], [1, 0])
 })
 
-t.test('a while without an address changes nothing and is warned of once; a peer that stops looks no more', async (t) => {
+t.test('a temporary loss of the address only warns once; a stopped peer stops polling', async (t) => {
   const { clock, stopping, machine, told, warned, pass } = world()
   machine.address = undefined
   await pass(60_000)
@@ -61,14 +61,14 @@ t.test('a while without an address changes nothing and is warned of once; a peer
   t.equal(clock.pending, 0)
 })
 
-t.test('a new address that could not be saved is warned of', async (t) => {
+t.test('a failure to save the new address logs a warning', async (t) => {
   const { machine, warned, pass } = world({ moved: () => Promise.reject(new Error('disk full')) })
   machine.address = '10.0.0.9'
   await pass(5_000)
   t.equal(warned.length, 1)
 })
 
-t.test('a peer whose address is fixed does not look', async (t) => {
+t.test('a peer with a fixed address does not poll', async (t) => {
   for (const fixed of [{ advertise: 'a.example:7946' }, { bound: '10.0.0.1:7946' }, { bound: '' }])
     t.equal(world(fixed).clock.pending, 0, JSON.stringify(fixed))
 })

@@ -4,7 +4,7 @@ import t from 'tap'
 import { DirGuard } from '../../../lib/peer/directory/dir-guard.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-t.test('a directory that was removed, moved or replaced under its peer is noticed, one that is used is not', async (t) => {
+t.test('the guard detects a removed, moved or replaced directory and ignores normal use', async (t) => {
   for (const [name, act, message] of [
     ['used', (dir: string) => writeFileSync(join(dir, 'more'), 'x'), undefined],
     ['removed', (dir: string) => rmSync(dir, { recursive: true }), /was removed/],
@@ -28,7 +28,7 @@ t.test('a directory that was removed, moved or replaced under its peer is notice
   }
 })
 
-t.test('it tells once, and leaves no timer', async (t) => {
+t.test('the guard reports a loss once and leaves no timer', async (t) => {
   const clock = new ManualClock()
   const dir = join(t.testdir(), 'gone')
   mkdirSync(dir)
@@ -37,7 +37,7 @@ t.test('it tells once, and leaves no timer', async (t) => {
   guard.watch(clock, (error) => told.push(error))
   const look = async (): Promise<void> => {
     clock.advance(2_000)
-    // Asked after the watch has asked, and answered after it.
+    // This check starts after the guard's own, so it also finishes after it.
     for (let asked = 0; asked < 5; asked++) await guard.check().catch(() => undefined)
   }
   renameSync(dir, `${dir}-away`)

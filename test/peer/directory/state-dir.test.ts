@@ -47,7 +47,7 @@ t.test('an identity that cannot be understood is refused, naming the file and th
   }
 })
 
-t.test('the control file is for its owner alone, and goes at the stop', async (t) => {
+t.test('the control file is private to its owner and is removed at stop', async (t) => {
   const dir = await openStateDir(t.testdir())
   await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk')
   t.same(JSON.parse(readFileSync(`${dir.path}/control.json`, 'utf8')), { url: 'skein://x@127.0.0.1:1' })
@@ -57,22 +57,22 @@ t.test('the control file is for its owner alone, and goes at the stop', async (t
   t.same(readdirSync(dir.path), [])
 })
 
-t.test('a control file that others could read is made anew, not written into', async (t) => {
+t.test('a control file that others could read is replaced, not overwritten', async (t) => {
   const dir = await openStateDir(t.testdir({ 'control.json': 'left by a crash' }))
   chmodSync(`${dir.path}/control.json`, 0o644)
   await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk')
   t.equal(statSync(`${dir.path}/control.json`).mode & 0o777, 0o600)
 })
 
-t.test('where the disk is not to show it, the control file lies in memory', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('the control file of a sealed directory is in tmpfs', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
   const dir = await openStateDir(t.testdir())
   const file = `${dir.path}/control.json`
   await writeControlFile(dir, 'skein://x@127.0.0.1:1', 'memory')
   const first = dirname(readlinkSync(file))
-  t.same(JSON.parse(readFileSync(file, 'utf8')), { url: 'skein://x@127.0.0.1:1' }, 'read as ever')
+  t.same(JSON.parse(readFileSync(file, 'utf8')), { url: 'skein://x@127.0.0.1:1' }, 'readable at the usual path')
   t.same([statSync(first).mode & 0o777, statSync(file).mode & 0o777], [0o700, 0o600])
   await writeControlFile(dir, 'skein://y@127.0.0.1:1', 'memory')
-  t.notOk(existsSync(first), 'what was there, also before a crash, is gone')
+  t.notOk(existsSync(first), 'the previous file is removed')
   const second = dirname(readlinkSync(file))
   await removeControlFile(dir)
   t.notOk(existsSync(second))
@@ -83,7 +83,7 @@ t.test('where the disk is not to show it, the control file lies in memory', { sk
   t.ok(existsSync(`${elsewhere}/kept/control.json`), 'a link that leads elsewhere is not followed')
 })
 
-t.test('a copy of a directory leaves the original its control file', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('a copy of a directory does not remove the original’s control file', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
   const path = t.testdir()
   const [original, copy] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/copy`)]
   const [file, copied] = [`${original.path}/control.json`, `${copy.path}/control.json`]
@@ -99,7 +99,7 @@ t.test('a copy of a directory leaves the original its control file', { skip: !ha
   for (const dir of [original, copy]) await removeControlFile(dir)
 })
 
-t.test('no key stays in memory where its peer’s directory became another', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('no key stays in tmpfs after the peer’s directory is replaced', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
   const path = t.testdir()
   const [original, restored] = [await openStateDir(`${path}/original`), await openStateDir(`${path}/restored`)]
   const url = 'skein://x@127.0.0.1:1'
@@ -112,7 +112,7 @@ t.test('no key stays in memory where its peer’s directory became another', { s
   const stopped = await write()
   symlinkSync(stopped, `${restored.path}/control.json`)
   await removeControlFile(restored, url)
-  t.notOk(existsSync(dirname(stopped)), 'when that stops')
+  t.notOk(existsSync(dirname(stopped)), 'removed when the peer stops')
   const [ended, fresh] = [dirname(await write()), dirname(await write())]
   const before = Date.now() / 1_000 - 13 * 3_600
   utimesSync(ended, before, before)
@@ -133,7 +133,7 @@ t.test('the first start with a passphrase takes an open control file from the di
   t.notOk(isThere)
 })
 
-t.test('where no link can be made, nothing stays in memory', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
+t.test('nothing stays in tmpfs if the symlink cannot be created', { skip: !hasMemory() && 'no tmpfs' }, async (t) => {
   const dir = await openStateDir(t.testdir({ 'control.json': { in: 'the way' } }))
   const url = `skein://${randomUUID()}@127.0.0.1:1`
   await t.rejects(writeControlFile(dir, url, 'memory'), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
@@ -150,7 +150,7 @@ t.test('a directory that cannot be made is refused with its name', async (t) => 
 })
 
 t.test(
-  'a place where nothing can be made is refused, not tried for ever',
+  'a path where no directory can be created fails instead of looping forever',
   { skip: process.platform !== 'linux' && 'no /proc' },
   async (t) => {
     for (const dir of ['/proc/nothing', '/proc/nothing/deep/er'])
@@ -158,7 +158,7 @@ t.test(
   },
 )
 
-t.test('a file that cannot be read or written is refused with the directory, not with an error of the system', async (t) => {
+t.test('a file that cannot be read or written gives a directory error, not a raw system error', async (t) => {
   const dir = await openStateDir(t.testdir({ 'identity.json': { in: 'the way' }, 'control.json': { in: 'the way' } }))
   const refused = { code: 'ERR_SKEIN_DIR_UNUSABLE', detail: { dir: dir.path } }
   await t.rejects(readIdentity(dir), refused)

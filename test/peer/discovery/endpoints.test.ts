@@ -4,7 +4,7 @@ import type { Endpoint } from '../../../lib/api/types.js'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
 import type { HeldRow, RowRef } from '../../../lib/peer/discovery/network-gossip.js'
 
-/** Rows of two networks, as gossip holds them, and how often all of them were walked. */
+/** Fake gossip rows of two networks, with a count of full scans. */
 class Rows {
   readonly held = new Map<string, HeldRow>()
   walks = 0
@@ -45,7 +45,7 @@ class Rows {
 
 const taskOf = (slot: number): string => `service00001.${slot}.1`
 
-t.test('what a watch told, one after another, is what a list says; of one changed task only that one is looked at', async (t) => {
+t.test('a watch’s changes add up to the list, and a single changed task causes no full scan', async (t) => {
   const step = fc.record({
     network: fc.constantFrom('a', 'b'),
     slot: fc.integer({ min: 1, max: 4 }),
@@ -83,7 +83,7 @@ t.test('what a watch told, one after another, is what a list says; of one change
   )
 })
 
-t.test('everything is looked at when everything may be other, and when a reader is far behind', async (t) => {
+t.test('a watch scans all rows after a global change, and when its reader is far behind', async (t) => {
   const rows = new Rows()
   const endpoints = new PeerEndpoints(rows)
   const watch = endpoints.watch()

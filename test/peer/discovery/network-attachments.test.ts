@@ -20,38 +20,38 @@ async function world() {
   await submit(create)
   const observe = (task: number, state: 'running' | 'failed'): Promise<number> =>
     submit({ op: 'tasks.observe', updates: [{ task, state, message: '' }] })
-  /** The same as one that has followed from the beginning and one that looks at the whole now. */
+  /** Also asserts that the incremental index equals a rebuilt one. */
   const nodes = (network: string): string => {
     const anew = new Attachments(lately)
     anew.reset(store.view())
     const [one, other] = [followed, anew].map((each) => [...each.nodes(network)].sort().join())
-    t.equal(one, other, 'followed and looked at anew are the same')
+    t.equal(one, other, 'incremental and rebuilt index agree')
     return one as string
   }
-  /** Whether somebody came or went since the last time. */
-  const isNews = (): boolean => news.splice(0).includes(true)
-  return { submit, observe, nodes, isNews, followed, clock }
+  /** Whether a node joined or left a network since the last call. */
+  const hasChanged = (): boolean => news.splice(0).includes(true)
+  return { submit, observe, nodes, hasChanged, followed, clock }
 }
 
 t.test('a node belongs to the networks of its tasks from their assignment to the end of the last of them', async (t) => {
-  const { submit, observe, nodes, isNews, followed } = await world()
+  const { submit, observe, nodes, hasChanged, followed } = await world()
   t.equal(nodes(id), '', 'a task that waits is on no node')
-  isNews()
+  hasChanged()
   await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: ['n1', 'n1', 'n2'] })
   t.equal(nodes(id), 'n1,n2')
   t.equal(nodes('default'), 'n1,n2')
-  t.ok(isNews())
+  t.ok(hasChanged())
   await observe(1, 'running')
   await observe(1, 'failed')
-  t.notOk(isNews(), 'another of its tasks goes on')
+  t.notOk(hasChanged(), 'another of its tasks goes on')
   t.ok(followed.has(id, 'n1'))
   await observe(2, 'failed')
-  t.ok(isNews())
+  t.ok(hasChanged())
   t.equal(nodes(id), 'n2')
   t.notOk(followed.has(id, 'n1'))
 })
 
-t.test('a node that left is known to have done so for a while, by the clock of who looks', async (t) => {
+t.test('a node’s departure is remembered for a while, by the local clock', async (t) => {
   const { submit, observe, followed, clock } = await world()
   await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
   t.notOk(followed.hasLeftLately(id, 'n1'), 'it is there')
@@ -71,18 +71,15 @@ t.test('a node that left is known to have done so for a while, by the clock of w
   t.ok(followed.hasLeftLately(id, 'n1'), 'and again')
 })
 
-t.test(
-  'nodes that are removed, and services that are removed with tasks that go on, change no more than they should',
-  async (t) => {
-    const { submit, observe, nodes } = await world()
-    await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
-    await submit({ op: 'node.remove', id: 'n2' })
-    t.equal(nodes(id), 'n1', 'its tasks are over')
-    await submit({ op: 'service.remove', id: 'service00001' })
-    t.equal(nodes(id), 'n1', 'its task is to stop, and has not yet')
-    await observe(1, 'running')
-    await observe(1, 'failed')
-    await submit({ op: 'tasks.remove', tasks: [1, 2, 3] })
-    t.equal(nodes(id), '')
-  },
-)
+t.test('removing a node ends its attachments, but removing a service keeps them until its tasks end', async (t) => {
+  const { submit, observe, nodes } = await world()
+  await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
+  await submit({ op: 'node.remove', id: 'n2' })
+  t.equal(nodes(id), 'n1', 'its tasks are over')
+  await submit({ op: 'service.remove', id: 'service00001' })
+  t.equal(nodes(id), 'n1', 'its task is to stop, and has not yet')
+  await observe(1, 'running')
+  await observe(1, 'failed')
+  await submit({ op: 'tasks.remove', tasks: [1, 2, 3] })
+  t.equal(nodes(id), '')
+})

@@ -1,4 +1,6 @@
-/** Any order of tasks that come, drain and go, crashes, restarts, losses and cuts: in the end everybody shows what runs, and nobody more than it may. */
+/**
+ * Random histories of tasks, crashes, restarts, losses and partitions. Every node must end with exactly its networks' endpoints.
+ */
 import fc from 'fast-check'
 import t from 'tap'
 import { isOfNetworks, NetworkTown, networkA, networkB, serviceA, serviceB } from './network-town.js'
@@ -29,7 +31,7 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
   const isUp = (id: string): boolean => town.nodes.includes(id)
   const running = () => nodes.flatMap((id) => town.tasksOf(id))
   let slot = 0
-  /** As a peer that comes back: what it ran is over, and it says so to raft. */
+  /** Like a restarted peer, the node reports its previous tasks as ended. */
   const restart = async (id: string): Promise<void> => {
     town.start(id)
     for (const { task } of town.tasksOf(id)) await town.report(task.id, 'failed')
@@ -100,7 +102,7 @@ async function play(steps: readonly Step[], seed: number): Promise<string | unde
   return undefined
 }
 
-/** A worker that left a network, forgot it, and came back wrote as many rows as it once had: equal counts of unequal rows. */
+/** Regression: a worker left a network, returned and wrote as many rows as before, so different rows had equal counts. */
 const cameBackWithAsMany: Step[] = [
   { act: 'run', service: serviceA, node: 2 },
   { act: 'pass', ms: 1_000 },
@@ -110,7 +112,7 @@ const cameBackWithAsMany: Step[] = [
   { act: 'run', service: serviceA, node: 2 },
 ]
 
-/** Found by chance: a task ended while no manager was there, and all of them forgot; only a reader still had its row, and nobody to ask. */
+/** Regression: a task ended while all managers were down. They lost their rows, and only a reader still held the stale one. */
 const endedWhileAllForgot: Step[] = [
   { act: 'crash', node: 0 },
   { act: 'run', service: serviceA, node: 2 },
@@ -120,7 +122,9 @@ const endedWhileAllForgot: Step[] = [
   { act: 'crash', node: 1 },
 ]
 
-/** Found by chance: a row reached a reader when its owner had left and managers had dropped it; the owner came back without the task. */
+/**
+ * Regression: a row reached a reader after its owner had left and managers had dropped it. The owner returned without the task.
+ */
 const leftAndCameBack: Step[] = [
   { act: 'run', service: serviceB, node: 2 },
   { act: 'run', service: serviceB, node: 3 },
@@ -132,7 +136,7 @@ const leftAndCameBack: Step[] = [
 ]
 
 t.test(
-  'after any tasks, drains, crashes, restarts, cuts and losses everybody shows what runs on its networks, and nothing else',
+  'after any tasks, drains, crashes, restarts, partitions and losses each node shows exactly what runs on its networks',
   async (t) => {
     const histories = fc.assert(
       fc.asyncProperty(fc.array(stepArbitrary, { minLength: 3, maxLength: 40 }), fc.nat(), async (steps, seed) => {

@@ -1,4 +1,4 @@
-/** What is kept of nodes that failed, left or were removed, while nodes come and go without end. */
+/** The state kept for failed, departed and removed nodes stays bounded under constant churn. */
 import t, { type Test } from 'tap'
 import { endpointTable, scopeOf } from '../../../lib/api/endpoint-rows.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -17,7 +17,7 @@ const [networkA, networkB, networkC] = ['a', 'b', 'c'].map((name) => ({ id: `net
   NetworkRef,
 ]
 
-/** A worker on the network a, linked to nobody, that goes by what the test says of members. */
+/** A worker on network a, without links, whose membership view the test controls. */
 function worker(t: Test) {
   const clock = new ManualClock()
   const gossip = new Gossip({
@@ -35,7 +35,7 @@ function worker(t: Test) {
     judged.push(owner)
     standing(owner, ...rest)
   }
-  const pool = { link: () => undefined } as unknown as NetworkGossipOptions['pool'] // of a pool, what networks use
+  const pool = { link: () => undefined } as unknown as NetworkGossipOptions['pool'] // only the part that is used
   const networks = new NetworkGossip({ node: 'w1', role: 'worker', gossip, pool, clock, managers: () => [] })
   const states = new Map<string, 'alive' | 'failed' | 'left'>()
   const observers = new Set<(node: string) => void>()
@@ -64,13 +64,13 @@ function worker(t: Test) {
       states.set(node, state)
       for (const observer of observers) observer(node)
     },
-    /** As members do: nobody is told. */
+    /** Like real membership, this notifies no observer. */
     forget: (node: string) => states.delete(node),
     pass(ms: number): void {
       clock.advance(ms)
       networks.look()
     },
-    /** Whom a network that is new here is told of. */
+    /** The owners whose state is passed to a newly joined network. */
     judgedIn(network: NetworkRef): readonly string[] {
       judged.length = 0
       networks.attach(network)
@@ -82,7 +82,7 @@ function worker(t: Test) {
       const delta = { owner, epoch: 1, from: 0, to: version, gc: 0, max: version, reset: false, rows: [row] }
       gossip.receive('m1', encodeGossip({ type: 'deltas', scope: scopeOf(networkA), deltas: [delta], push: true }))
     },
-    /** All it had written was taken back before this node came to the network. */
+    /** All the owner's rows were retracted before this node joined the network. */
     hearEnd(owner: string): void {
       const delta = { owner, epoch: 2, from: 0, to: 1, gc: 1, max: 1, reset: true, rows: [] }
       gossip.receive('m1', encodeGossip({ type: 'deltas', scope: scopeOf(networkA), deltas: [delta], push: true }))
@@ -93,7 +93,7 @@ function worker(t: Test) {
   }
 }
 
-t.test('what was concluded of nodes that members forgot is forgotten too, once nothing is hidden for it', async (t) => {
+t.test('the state of a node that membership forgot is dropped once none of its rows are hidden', async (t) => {
   const w = worker(t)
   const nodes = (word: string) => Array.from({ length: 50 }, (_, number) => `${word}${number}`)
   for (const node of nodes('failed')) w.is(node, 'failed')
@@ -104,12 +104,12 @@ t.test('what was concluded of nodes that members forgot is forgotten too, once n
   w.pass(hourMs)
   t.same([...w.judgedIn(networkB)].sort(), ['known', 'removed', ...nodes('failed')].sort())
   w.pass(24 * hourMs)
-  w.pass(2 * 60_000) // what the network b hid an hour later
+  w.pass(2 * 60_000) // expires the rows that network b hid an hour later
   w.pass(hourMs)
   t.same([...w.judgedIn(networkC)].sort(), ['known', 'removed'])
 })
 
-t.test('a node that comes back after it was forgotten is heard in the very life that was dropped', async (t) => {
+t.test('a forgotten node that returns is accepted in the same epoch that was dropped', async (t) => {
   const w = worker(t)
   for (const [node, state] of [
     ['w2', 'left'],
@@ -124,7 +124,7 @@ t.test('a node that comes back after it was forgotten is heard in the very life 
     w.forget(node)
     w.pass(hourMs)
     w.hear(node, 2)
-    t.same(w.owners(), [], 'what somebody else tells of it is not taken')
+    t.same(w.owners(), [], 'rows relayed by another node are refused')
     w.is(node, 'alive')
     w.hear(node, 3)
     t.same(w.owners(), [node])
@@ -132,27 +132,24 @@ t.test('a node that comes back after it was forgotten is heard in the very life 
   }
 })
 
-t.test(
-  'rows of a node that members know nothing of wait hidden for it, and no longer than those of one that failed',
-  async (t) => {
-    const w = worker(t)
-    for (const node of ['w2', 'w3']) w.hear(node, 1)
-    t.same(w.owners(), [])
-    w.is('w2', 'alive')
-    t.same(w.owners(), ['w2'])
-    w.pass(hourMs)
-    w.is('w3', 'alive')
-    t.same(w.owners(), ['w2', 'w3'], 'an hour later too')
-    w.hear('w4', 1)
-    w.pass(hourMs)
-    t.ok(w.holds('w4'))
-    w.pass(25 * hourMs)
-    t.notOk(w.holds('w4'))
-    t.same(w.owners(), ['w2', 'w3'])
-  },
-)
+t.test('rows of a node unknown to membership stay hidden, and expire like those of a failed node', async (t) => {
+  const w = worker(t)
+  for (const node of ['w2', 'w3']) w.hear(node, 1)
+  t.same(w.owners(), [])
+  w.is('w2', 'alive')
+  t.same(w.owners(), ['w2'])
+  w.pass(hourMs)
+  w.is('w3', 'alive')
+  t.same(w.owners(), ['w2', 'w3'], 'an hour later too')
+  w.hear('w4', 1)
+  w.pass(hourMs)
+  t.ok(w.holds('w4'))
+  w.pass(25 * hourMs)
+  t.notOk(w.holds('w4'))
+  t.same(w.owners(), ['w2', 'w3'])
+})
 
-t.test('of nodes that ended before this one came to a network nothing is kept for longer than others keep it', async (t) => {
+t.test('a node that joins a network late keeps the state of dead nodes no longer than others do', async (t) => {
   const w = worker(t)
   const before = w.known()
   w.hearEnd('gone')

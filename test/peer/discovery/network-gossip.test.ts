@@ -1,4 +1,4 @@
-/** Endpoint rows: who holds them, what becomes of them when tasks, nodes and messages are lost. Times are virtual. */
+/** Which nodes hold endpoint rows, and what happens when tasks, nodes and messages are lost. Time is virtual. */
 import t from 'tap'
 import { endpointTable, scopeOf } from '../../../lib/api/endpoint-rows.js'
 import type { Endpoint } from '../../../lib/api/types.js'
@@ -21,29 +21,26 @@ async function town(seed = 1) {
   return { town: made, a1, a2, b1 }
 }
 
-t.test(
-  'managers hold the endpoints of all networks, a worker those its tasks are on; to others not one row is sent',
-  async (t) => {
-    const { town: w, a1, a2, b1 } = await town()
-    for (const manager of ['m1', 'm2', 'm3']) t.same(w.shown(manager), [a1, a2, b1])
-    for (const worker of ['w1', 'w2']) t.same(w.shown(worker), [a1, a2])
-    t.same(w.shown('w3'), [b1])
-    t.same(w.rowsTo('w3', networkA), [], 'nothing of A to a worker of B')
-    t.ok(w.rowsTo('w1', networkA).length > 0)
-    t.notOk(
-      w.sent.some(({ to, message }) => to === 'w3' && message.scope === scopeOf(networkA)),
-      'not a byte of that scope',
-    )
-    const relayed = w.sent.filter(
-      ({ from, message }) =>
-        isOfNetworks({ message }) &&
-        from.startsWith('w') &&
-        message.type === 'deltas' &&
-        message.deltas.some(({ owner }) => owner !== from),
-    )
-    t.same(relayed, [], 'a worker speaks for itself alone')
-  },
-)
+t.test('managers hold the endpoints of all networks, and a worker receives only those of its own tasks’ networks', async (t) => {
+  const { town: w, a1, a2, b1 } = await town()
+  for (const manager of ['m1', 'm2', 'm3']) t.same(w.shown(manager), [a1, a2, b1])
+  for (const worker of ['w1', 'w2']) t.same(w.shown(worker), [a1, a2])
+  t.same(w.shown('w3'), [b1])
+  t.same(w.rowsTo('w3', networkA), [], 'nothing of A to a worker of B')
+  t.ok(w.rowsTo('w1', networkA).length > 0)
+  t.notOk(
+    w.sent.some(({ to, message }) => to === 'w3' && message.scope === scopeOf(networkA)),
+    'not a byte of that scope',
+  )
+  const relayed = w.sent.filter(
+    ({ from, message }) =>
+      isOfNetworks({ message }) &&
+      from.startsWith('w') &&
+      message.type === 'deltas' &&
+      message.deltas.some(({ owner }) => owner !== from),
+  )
+  t.same(relayed, [], 'a worker sends only its own rows')
+})
 
 t.test(
   'a worker joins a network with its first task on it and leaves with its last; then it keeps nothing and is sent nothing',
@@ -65,18 +62,15 @@ t.test(
   },
 )
 
-t.test(
-  'a worker that asks before its manager has heard that it belongs to the network is answered as soon as it has',
-  async (t) => {
-    const { town: w } = await town()
-    w.process('w3').networks.attach(networkA)
-    w.run(150)
-    t.same(w.shown('w3', 'a-service'), [])
-    await w.runTask(serviceA, 3, 'w3')
-    const tookMs = w.until(5_000, () => w.shown('w3', 'a-service').length === 3)
-    t.ok(tookMs <= 300, `took ${tookMs} ms`)
-  },
-)
+t.test('a worker that asks before its manager knows of its attachment is answered as soon as the manager does', async (t) => {
+  const { town: w } = await town()
+  w.process('w3').networks.attach(networkA)
+  w.run(150)
+  t.same(w.shown('w3', 'a-service'), [])
+  await w.runTask(serviceA, 3, 'w3')
+  const tookMs = w.until(5_000, () => w.shown('w3', 'a-service').length === 3)
+  t.ok(tookMs <= 300, `took ${tookMs} ms`)
+})
 
 t.test('a task that is to stop is draining, a dead one is gone from every holder within 300 ms (moby#35548)', async (t) => {
   const { town: w, a1, a2 } = await town()
@@ -94,28 +88,25 @@ t.test('a task that is to stop is draining, a dead one is gone from every holder
   for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
 })
 
-t.test(
-  'rows that a dead node could not take back are gone with it, and gone for good once raft gives it no task there (moby#36940)',
-  async (t) => {
-    const { town: w, a1, a2 } = await town()
-    await w.crash('w1')
-    for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2], 'not known yet')
-    w.member('w1', 'failed')
-    for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
-    // Its memory is lost, so that it never takes back what it said; raft has heard that its task is over.
-    await w.report(a1, 'failed')
-    w.run(5_000)
-    w.start('w1')
-    w.run(5_000)
-    for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], `${id} does not get them back`)
-    const again = await w.runTask(serviceA, 1, 'w1')
-    t.ok(
-      w.until(5_000, () => ['m1', 'm3', 'w1', 'w2'].every((id) => w.shown(id, 'a-service').join() === `${again},${a2}`)) <= 2_000,
-    )
-  },
-)
+t.test('a dead node’s rows are hidden, and are retracted once it has no task on the network (moby#36940)', async (t) => {
+  const { town: w, a1, a2 } = await town()
+  await w.crash('w1')
+  for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2], 'not known yet')
+  w.member('w1', 'failed')
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], id)
+  // The node lost its state and never deletes its rows. The store knows that its task has ended.
+  await w.report(a1, 'failed')
+  w.run(5_000)
+  w.start('w1')
+  w.run(5_000)
+  for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2], `${id} does not get them back`)
+  const again = await w.runTask(serviceA, 1, 'w1')
+  t.ok(
+    w.until(5_000, () => ['m1', 'm3', 'w1', 'w2'].every((id) => w.shown(id, 'a-service').join() === `${again},${a2}`)) <= 2_000,
+  )
+})
 
-t.test('a restart that finds its task dead says so by itself, before raft has heard of it', async (t) => {
+t.test('a restarted node withdraws a dead task’s endpoint before the store knows of it', async (t) => {
   const { town: w, a1, a2 } = await town()
   const was = w.taskOf('w1')
   await w.crash('w1')
@@ -125,7 +116,7 @@ t.test('a restart that finds its task dead says so by itself, before raft has he
   t.ok(tookMs <= 3_000, `took ${tookMs} ms`)
 })
 
-t.test('a rolling restart of every node leaves nothing different within 10 s (moby#47728)', async (t) => {
+t.test('all nodes converge within 10 s of a rolling restart (moby#47728)', async (t) => {
   const { town: w } = await town()
   for (const id of six) {
     const tasks = w.tasksOf(id)
@@ -153,7 +144,7 @@ t.test('a rolling restart of every node leaves nothing different within 10 s (mo
   t.ok(holds(), 'and it stays so')
 })
 
-t.test('when every message sent unasked is lost, endpoints arrive by comparison within 5 s (moby#53437)', async (t) => {
+t.test('when every push is lost, endpoints arrive by anti-entropy within 5 s (moby#53437)', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.loses = ({ message }) => message.type === 'deltas' && message.push
   const next = await w.runTask(serviceA, 3, 'w1')
@@ -204,7 +195,7 @@ for (const [how, renew] of [
     },
   ],
 ] as const)
-  t.test(`what went into a link is told at once when it was ${how}, however quiet it was before`, async (t) => {
+  t.test(`rows in flight are resent at once when a quiet link was ${how}`, async (t) => {
     const { town: w, a1, a2 } = await town()
     w.run(60_000)
     w.loses = ({ to }) => to === 'w2'
@@ -218,35 +209,32 @@ for (const [how, renew] of [
     t.ok(tookMs <= 200, `took ${tookMs} ms`)
   })
 
-t.test(
-  'a worker that comes to a network after a node of it was lost is not shown its endpoints, and has them when it is back',
-  async (t) => {
-    const { town: w, a1, a2 } = await town()
-    w.knows = (id, other) => id !== 'w3' || other !== 'w1'
-    w.cutOff('w1')
-    w.member('w1', 'failed')
-    const late = await w.runTask(serviceA, 3, 'w3')
-    t.ok(w.until(5_000, () => w.shown('w3', 'a-service').includes(a2)) <= 500)
-    for (const afterMs of [1_000, 100_000]) {
-      w.run(afterMs)
-      t.same(w.shown('w3', 'a-service'), [a2, late])
-    }
-    w.sent = []
-    w.run(10_000)
-    const compared = w.sent.filter(({ from, to, message }) => [from, to].includes('w3') && message.scope === scopeOf(networkA))
-    t.same(new Set(compared.map(({ message }) => message.type)), new Set(['fingerprint']), 'it holds what managers hold')
-    const watch = w.process('w3').endpoints.watch({ service: 'a-service' })
-    await watch.next()
-    w.loses = () => true
-    w.knows = () => true
-    w.member('w1', 'alive')
-    t.same(w.shown('w3', 'a-service'), [a1, a2, late], 'in the moment members know it, without another word of its rows')
-    t.match((await watch.next()).value, [{ prev: undefined, next: { task: a1, eligible: true } }])
-    await watch.return(undefined)
-  },
-)
+t.test('a worker that joins a network sees no endpoints of a lost node until that node returns', async (t) => {
+  const { town: w, a1, a2 } = await town()
+  w.knows = (id, other) => id !== 'w3' || other !== 'w1'
+  w.cutOff('w1')
+  w.member('w1', 'failed')
+  const late = await w.runTask(serviceA, 3, 'w3')
+  t.ok(w.until(5_000, () => w.shown('w3', 'a-service').includes(a2)) <= 500)
+  for (const afterMs of [1_000, 100_000]) {
+    w.run(afterMs)
+    t.same(w.shown('w3', 'a-service'), [a2, late])
+  }
+  w.sent = []
+  w.run(10_000)
+  const compared = w.sent.filter(({ from, to, message }) => [from, to].includes('w3') && message.scope === scopeOf(networkA))
+  t.same(new Set(compared.map(({ message }) => message.type)), new Set(['fingerprint']), 'it holds what managers hold')
+  const watch = w.process('w3').endpoints.watch({ service: 'a-service' })
+  await watch.next()
+  w.loses = () => true
+  w.knows = () => true
+  w.member('w1', 'alive')
+  t.same(w.shown('w3', 'a-service'), [a1, a2, late], 'as soon as membership knows, without resending rows')
+  t.match((await watch.next()).value, [{ prev: undefined, next: { task: a1, eligible: true } }])
+  await watch.return(undefined)
+})
 
-t.test('a node that starts again does not bring back what it ran before, only what it says anew', async (t) => {
+t.test('a restarted node shows only the endpoints that it publishes again', async (t) => {
   const { town: w, a1, a2 } = await town()
   const was = w.taskOf('w1')
   await w.crash('w1')
@@ -260,7 +248,7 @@ t.test('a node that starts again does not bring back what it ran before, only wh
   t.ok(tookMs <= 2_000, `took ${tookMs} ms`)
 })
 
-t.test('a node of which members heard a later start than there was says its endpoints anew', async (t) => {
+t.test('a node republishes its endpoints after membership has raised its epoch', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.outbid('w1')
   const isWhole = (): boolean => six.slice(0, 5).every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`)
@@ -277,7 +265,7 @@ t.test('a row deleted and written again between two reads is one change of the w
   const stop = new AbortController()
   const watch = w.process('w2').endpoints.watch({ service: serviceA, signal: stop.signal })
   const first = (await watch.next()).value ?? []
-  t.match(first, [{ prev: undefined, next: { task: a1 } }, { prev: undefined }], 'first what there is')
+  t.match(first, [{ prev: undefined, next: { task: a1 } }, { prev: undefined }], 'the current state comes first')
   w.loses = isOfNetworks
   w.process('w1').ownEndpoints.gone(a1)
   const moved = { ...running.task, spec: { ...running.task.spec, env: { PORT: '9090' } } }
@@ -292,7 +280,7 @@ t.test('a row deleted and written again between two reads is one change of the w
   t.equal((await last).done, true)
 })
 
-t.test('a slow reader of the watch hears of the outcome, not of the steps, and of nothing that came back', async (t) => {
+t.test('a slow watcher receives only the net change', async (t) => {
   const { town: w, a1, a2 } = await town()
   const watch = w.process('m2').endpoints.watch({ service: 'a-service' })
   await watch.next()
@@ -318,12 +306,12 @@ t.test('endpoints of a node that is paused or suspected are shown and not eligib
   for (const state of ['degraded', 'suspect'] as const) {
     w.member('w1', state)
     for (const id of ['m1', 'w2']) t.equal(verdict(id), false, `${state}, as ${id} sees it`)
-    t.equal(verdict('w1'), true, 'it knows better itself')
+    t.equal(verdict('w1'), true, 'the node does not suspect itself')
     w.member('w1', 'alive')
     t.equal(verdict('w2'), true)
   }
   await w.submit({ op: 'node.status', id: 'w1', state: 'down', message: 'silent' })
-  t.equal(verdict('m1'), undefined, 'raft has given it up: hidden on managers')
+  t.equal(verdict('m1'), undefined, 'down in the store: hidden on managers')
   await w.crash('m2')
   w.start('m2')
   w.run(2_000)
@@ -332,40 +320,37 @@ t.test('endpoints of a node that is paused or suspected are shown and not eligib
   t.equal(verdict('m1'), true)
 })
 
-t.test(
-  'of what is written to the tables a watch looks at what may concern endpoints, and of a task at that one alone',
-  async (t) => {
-    const { town: w, a1 } = await town()
-    const { networks, endpoints } = w.process('m1')
-    const looks = { all: 0, one: 0 }
-    const { rows, rowsOf } = networks
-    networks.rows = () => {
-      looks.all++
-      return rows.call(networks)
-    }
-    networks.rowsOf = (row) => {
-      looks.one++
-      return rowsOf.call(networks, row)
-    }
-    const watch = endpoints.watch()
-    await watch.next()
-    const next = watch.next()
-    for (let key = 0; key < 20; key++) {
-      await w.submit(put(`key ${key}`))
-      await new Promise(setImmediate)
-    }
-    t.same(looks, { all: 1, one: 0 }, 'keys')
-    await w.submit({ op: 'tasks.desire', tasks: [w.taskOf('w1').handle], desired: 'shutdown' })
-    t.match((await next).value, [{ prev: { task: a1, eligible: true }, next: { task: a1, eligible: false } }])
-    t.same(looks, { all: 1, one: 1 }, 'a task')
-    await w.submit({ op: 'node.status', id: 'w2', state: 'down', message: 'silent' })
-    t.equal((await watch.next()).value?.length, 1)
-    t.same(looks, { all: 2, one: 1 }, 'a node')
-    await watch.return(undefined)
-  },
-)
+t.test('a watch reacts only to store writes that affect endpoints, and checks only the task that changed', async (t) => {
+  const { town: w, a1 } = await town()
+  const { networks, endpoints } = w.process('m1')
+  const looks = { all: 0, one: 0 }
+  const { rows, rowsOf } = networks
+  networks.rows = () => {
+    looks.all++
+    return rows.call(networks)
+  }
+  networks.rowsOf = (row) => {
+    looks.one++
+    return rowsOf.call(networks, row)
+  }
+  const watch = endpoints.watch()
+  await watch.next()
+  const next = watch.next()
+  for (let key = 0; key < 20; key++) {
+    await w.submit(put(`key ${key}`))
+    await new Promise(setImmediate)
+  }
+  t.same(looks, { all: 1, one: 0 }, 'keys')
+  await w.submit({ op: 'tasks.desire', tasks: [w.taskOf('w1').handle], desired: 'shutdown' })
+  t.match((await next).value, [{ prev: { task: a1, eligible: true }, next: { task: a1, eligible: false } }])
+  t.same(looks, { all: 1, one: 1 }, 'a task')
+  await w.submit({ op: 'node.status', id: 'w2', state: 'down', message: 'silent' })
+  t.equal((await watch.next()).value?.length, 1)
+  t.same(looks, { all: 2, one: 1 }, 'a node')
+  await watch.return(undefined)
+})
 
-t.test('a worker that becomes a manager goes by its tables once there is something in them', async (t) => {
+t.test('a promoted worker uses its tables once they are filled', async (t) => {
   const { town: w, a1, a2 } = await town()
   const peer = w.process('w1')
   const eligible = () =>
@@ -381,11 +366,11 @@ t.test('a worker that becomes a manager goes by its tables once there is somethi
   await watch.next()
   await submit(found)
   t.same(eligible(), [])
-  t.equal((await watch.next()).value?.length, 2, 'and says so')
+  t.equal((await watch.next()).value?.length, 2, 'the watch reports the change')
   await watch.return(undefined)
 })
 
-t.test('a manager that becomes a worker shows again whom raft alone had called down', async (t) => {
+t.test('a demoted manager again shows nodes that only the store had marked down', async (t) => {
   const { town: w, a1, a2 } = await town()
   const own = await w.runTask(serviceA, 3, 'm3')
   await w.submit({ op: 'node.status', id: 'w1', state: 'down', message: 'silent' })
@@ -394,7 +379,7 @@ t.test('a manager that becomes a worker shows again whom raft alone had called d
   t.same(w.shown('m3', 'a-service'), [a1, a2, own])
 })
 
-t.test('a false word that a node left hides its endpoints until it objects, and no longer', async (t) => {
+t.test('a false rumour that a node left hides its endpoints only until the node refutes it', async (t) => {
   const { town: w, a1, a2 } = await town()
   w.loses = () => true
   w.member('w1', 'left')
@@ -403,7 +388,7 @@ t.test('a false word that a node left hides its endpoints until it objects, and 
   for (const id of ['m1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
 })
 
-t.test('who comes to a network two minutes after a node left it is told nothing of that node', async (t) => {
+t.test('a node that joins a network receives nothing about a node that left two minutes earlier', async (t) => {
   const { town: w, a2 } = await town()
   await w.crash('w1')
   w.member('w1', 'left')
@@ -421,7 +406,7 @@ t.test('who comes to a network two minutes after a node left it is told nothing 
   t.same(new Set(w.sent.filter(isOfNetworks).map(({ message }) => message.type)), new Set(['fingerprint']), 'all hold the same')
 })
 
-t.test('endpoints of a node that left are not shown when it starts again, of one that was removed never', async (t) => {
+t.test('a departed node’s old endpoints stay hidden after its restart, and a removed node’s are never shown', async (t) => {
   const { town: w, a1, a2 } = await town()
   await w.crash('w1')
   w.member('w1', 'left')
@@ -433,7 +418,7 @@ t.test('endpoints of a node that left are not shown when it starts again, of one
   for (const id of ['m1', 'm2', 'm3', 'w2']) w.process(id).networks.remove(['w1'])
   for (const id of ['m1', 'm2', 'm3', 'w2']) t.same(w.shown(id, 'a-service'), [a2])
   w.run(10_000)
-  t.same(w.shown('w2', 'a-service'), [a2], 'it may go on speaking')
+  t.same(w.shown('w2', 'a-service'), [a2], 'even if the node keeps sending')
 })
 
 t.test(
@@ -472,35 +457,32 @@ t.test('without a manager a worker goes on with what it knew, and members still 
   t.ok(w.until(10_000, () => ['m1', 'm2', 'm3'].every((id) => w.shown(id, 'a-service').join() === `${a1},${a2}`)) <= 3_000)
 })
 
-t.test(
-  'a worker with a changed program gets into no network by itself, is told nothing of it, and is not heard there',
-  async (t) => {
-    const { town: w, a1, a2 } = await town()
-    w.sent = []
-    // Its own program would do this only when told so by an assignment.
-    w.process('w3').networks.attach(networkA)
-    w.process('w3').networks.set(networkA, `${serviceA}.9.1`, {
-      serviceName: 'a-service',
-      host: '6.6.6.6',
-      ports: [],
-      state: 'ready',
-    })
-    w.run(20_000)
-    t.same(w.rowsTo('w3', networkA), [])
-    const owners = w.sent
-      .filter(({ to, message }) => to === 'w3' && message.scope === scopeOf(networkA))
-      .flatMap(({ message }) => (message.type === 'digest' ? message.owners.map(({ owner }) => owner) : []))
-    t.same(
-      owners.filter((owner) => owner.startsWith('w') && owner !== 'w3'),
-      [],
-      'nor who is there',
-    )
-    for (const id of ['m1', 'm2', 'm3', 'w1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
-    t.equal(w.process('w3').endpoints.list({ network: networkA.name }).length, 1, 'it believes itself')
-  },
-)
+t.test('a modified worker cannot join a network by itself, read its rows or write to it', async (t) => {
+  const { town: w, a1, a2 } = await town()
+  w.sent = []
+  // An unmodified worker does this only for an assigned task.
+  w.process('w3').networks.attach(networkA)
+  w.process('w3').networks.set(networkA, `${serviceA}.9.1`, {
+    serviceName: 'a-service',
+    host: '6.6.6.6',
+    ports: [],
+    state: 'ready',
+  })
+  w.run(20_000)
+  t.same(w.rowsTo('w3', networkA), [])
+  const owners = w.sent
+    .filter(({ to, message }) => to === 'w3' && message.scope === scopeOf(networkA))
+    .flatMap(({ message }) => (message.type === 'digest' ? message.owners.map(({ owner }) => owner) : []))
+  t.same(
+    owners.filter((owner) => owner.startsWith('w') && owner !== 'w3'),
+    [],
+    'the owners are not revealed either',
+  )
+  for (const id of ['m1', 'm2', 'm3', 'w1', 'w2']) t.same(w.shown(id, 'a-service'), [a1, a2])
+  t.equal(w.process('w3').endpoints.list({ network: networkA.name }).length, 1, 'the worker sees only its own row')
+})
 
-t.test('a worker cannot write, delete or tell of another’s endpoints, to managers or to workers', async (t) => {
+t.test('a worker cannot write, delete or relay another node’s endpoints', async (t) => {
   const { town: w, a1, a2 } = await town()
   const value = encode({ serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
   for (const to of ['m1', 'w2']) {
@@ -523,7 +505,7 @@ t.test('a worker cannot write, delete or tell of another’s endpoints, to manag
 })
 
 t.test(
-  'what a worker goes on saying on a network it has left is taken away within some seconds, and not taken in again',
+  'rows that a worker keeps publishing on a network it has left are retracted within seconds and stay retracted',
   async (t) => {
     const { town: w, a1, a2 } = await town()
     w.loses = ({ from, message }) => from === 'w1' && message.scope === scopeOf(networkA)
@@ -543,7 +525,7 @@ t.test(
   },
 )
 
-t.test('nor does it stay there by outbidding, at whatever manager the retraction has not reached yet', async (t) => {
+t.test('a worker cannot override a retraction through a manager that has not received it yet', async (t) => {
   const { town: w, a1, a2 } = await town()
   await w.report(a1, 'failed')
   const value = encode({ serviceName: 'a-service', host: '6.6.6.6', ports: [], state: 'ready' })
@@ -625,7 +607,7 @@ t.test(
     networks.set(early, `${serviceA}.8.1`, { serviceName: 'c-service', host: '10.0.0.1', ports: [], state: 'ready' })
     const isShown = (): boolean => w.shown('m1').includes(`${serviceA}.8.1`)
     await w.submit({ op: 'network.create', id: 'network0000d', name: 'd', labels: {} })
-    t.ok(isShown(), 'news of another network')
+    t.ok(isShown(), 'after a change to another network')
     await w.submit({ op: 'network.create', ...early, labels: {} })
     await w.submit({ op: 'network.remove', id: early.id })
     t.ok(isShown(), 'removed while it runs')
@@ -634,7 +616,7 @@ t.test(
   },
 )
 
-t.test('a peer that is no manager any more keeps no network but its own, and passes nothing on', async (t) => {
+t.test('a demoted manager keeps only its own networks and relays nothing', async (t) => {
   const { town: w, a1, a2 } = await town()
   const own = await w.runTask(serviceB, 2, 'm3')
   w.run(1_000)

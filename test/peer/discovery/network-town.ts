@@ -1,4 +1,4 @@
-/** Peers' gossip of networks in virtual time: real spaces, scopes and rules, with links, raft and membership as the test says. */
+/** Runs the real network gossip in virtual time. The test controls links, the store and membership. */
 import { endpointTable, networkOf, scopeOf } from '../../../lib/api/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../../lib/api/session.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -27,9 +27,9 @@ interface Process {
   readonly id: string
   readonly gossip: PeerGossip
   readonly observers: Set<(event: LinkEvent) => void>
-  /** With whom it has heard that it is linked. */
+  /** The links that this process has been notified of. */
   readonly linked: Set<string>
-  /** Of a manager: it no longer goes by raft. */
+  /** Makes a manager stop following the store. */
   unfollow: (() => void) | undefined
   receive: ((from: { node: string; role: string }, bytes: Uint8Array) => void) | undefined
 }
@@ -61,12 +61,12 @@ export class NetworkTown {
   #handles = 0
   /** Every message that was sent, lost ones too. */
   sent: Sent[] = []
-  /** Whether members told a node of another: of the dead they tell no newcomer. */
+  /** Whether one node's membership knows another. New members do not learn of dead nodes. */
   knows: (id: string, other: string) => boolean = () => true
-  /** Messages this answers true for are lost. */
+  /** Messages for which this returns true are dropped. */
   loses: (sent: Sent) => boolean = () => false
 
-  /** Managers m1… hold one state of raft; m1 leads, or the first that is up. Services A and B stand on the networks a and b. */
+  /** Managers m1… share one store, and the first running manager leads. Services A and B use networks a and b. */
   static async open(nodes: readonly string[], seed = 1, clock = new ManualClock()): Promise<NetworkTown> {
     const harness = await openHarness()
     const town = new NetworkTown(harness, seed, clock)
@@ -132,7 +132,7 @@ export class NetworkTown {
     this.#linksChanged()
   }
 
-  /** The process ends, and says nothing. */
+  /** Ends the process without notice. */
   async crash(id: string): Promise<void> {
     const process = this.#processes.get(id)
     this.#processes.delete(id)
@@ -148,19 +148,19 @@ export class NetworkTown {
     process?.gossip.become('worker')
   }
 
-  /** What members hold of a node from now on. */
+  /** Sets a node's membership state. */
   member(id: string, state: MemberState): void {
     this.#members.set(id, state)
     for (const observers of this.#memberObservers.values()) for (const observer of observers) observer(id)
   }
 
-  /** Members heard of a later start of this node than there was, and it claims one above that. */
+  /** Raises the node's epoch, as if it had refuted a rumour with a higher one. */
   outbid(id: string): void {
     this.#epochs.set(id, (this.#epochs.get(id) ?? 0) + 2)
     this.member(id, 'alive')
   }
 
-  /** No links to or from these. */
+  /** Cuts all links to and from these nodes. */
   cutOff(...ids: readonly string[]): void {
     for (const id of ids) this.#cut.add(id)
     this.#linksChanged()
@@ -171,7 +171,7 @@ export class NetworkTown {
     this.#linksChanged()
   }
 
-  /** Another link takes the place of the one between these, and they never are without one. */
+  /** Replaces the link between two nodes without a gap. */
   relink(a: string, b: string): void {
     for (const type of ['down', 'up'] as const) {
       this.#tellOfLink(a, b, type)
@@ -179,7 +179,7 @@ export class NetworkTown {
     }
   }
 
-  /** A new attempt in a slot, given to a node and running there; answers with its id. */
+  /** Creates a running task in a slot on a node. Returns its id. */
   async runTask(service: string, slot: number, node: string): Promise<string> {
     const network = service === serviceA ? networkA : networkB
     const handle = ++this.#handles
@@ -198,7 +198,7 @@ export class NetworkTown {
     return id
   }
 
-  /** The node observes it, and raft hears of it. */
+  /** Records a task's state on its node and in the store. */
   async report(id: string, state: TaskState, desired: DesiredState = 'running'): Promise<void> {
     const running = this.#running.get(id)
     if (running === undefined) throw new Error(`no task ${id}`)
@@ -209,21 +209,20 @@ export class NetworkTown {
     await this.submit({ op: 'tasks.observe', updates: [{ task: handle, state, message: state }] })
   }
 
-  /** The wish alone. */
+  /** Changes only the desired state. */
   async desire(id: string, desired: DesiredState): Promise<void> {
     const { task, node, handle } = this.#running.get(id) as Running
     await this.submit({ op: 'tasks.desire', tasks: [handle], desired })
     this.process(node).ownEndpoints.saw({ ...task, desired }, { id, state: 'running', message: '' })
   }
 
-  /** The first of them. */
   taskOf(node: string): Running {
     const [first] = this.tasksOf(node)
     if (first === undefined) throw new Error(`${node} runs nothing`)
     return first
   }
 
-  /** What raft says that a node runs: for a process that starts again. */
+  /** The tasks that the store assigns to a node, for a restarting process. */
   tasksOf(node: string): readonly Running[] {
     return [...this.#running.values()].filter((each) => each.node === node)
   }
@@ -232,7 +231,7 @@ export class NetworkTown {
     this.clock.advance(forMs)
   }
 
-  /** Virtual milliseconds until it holds, in steps of 50. */
+  /** Virtual milliseconds until the condition holds, in steps of 50. */
   until(limitMs: number, holds: () => boolean): number {
     const fromMs = this.clock.now()
     while (!holds()) {
@@ -242,7 +241,7 @@ export class NetworkTown {
     return this.clock.now() - fromMs
   }
 
-  /** Task ids a node shows of a service, in order. */
+  /** The sorted ids of a service's tasks that a node shows. */
   shown(id: string, service?: string): readonly string[] {
     const filter = service === undefined ? {} : { service }
     return this.process(id)
@@ -250,7 +249,7 @@ export class NetworkTown {
       .map(({ task }) => task)
   }
 
-  /** Of the sent messages, those of the scope of a network to a node that carry rows of others. */
+  /** The messages sent to a node in a network's scope that carry other nodes' rows. */
   rowsTo(node: string, network: NetworkRef): readonly Sent[] {
     return this.sent.filter(
       ({ to, message }) =>
@@ -261,7 +260,7 @@ export class NetworkTown {
     )
   }
 
-  /** A message that nobody's program says. */
+  /** Injects a forged message. */
   forge(from: string, to: string, message: GossipMessage): void {
     this.#deliver(from, to, encodeGossip(message))
   }
@@ -312,7 +311,7 @@ export class NetworkTown {
         return () => observers.delete(observer)
       },
     }
-    return pool as unknown as Pool // of a pool, what gossip uses
+    return pool as unknown as Pool // only the part that gossip uses
   }
 
   #deliver(from: string, to: string, bytes: Uint8Array): void {
@@ -333,11 +332,11 @@ export class NetworkTown {
     const { linked, observers } = this.#processes.get(id) as Process
     if (type === 'up') linked.add(node)
     else linked.delete(node)
-    for (const observer of observers) observer({ type, node } as LinkEvent) // of an event, what gossip reads
+    for (const observer of observers) observer({ type, node } as LinkEvent) // only the fields that gossip reads
   }
 }
 
-/** Endpoint messages alone: the scope of managers goes on beside. */
+/** Selects endpoint messages, ignoring the managers' scope. */
 export function isOfNetworks({ message }: Pick<Sent, 'message'>): boolean {
   return networkOf(message.scope) !== undefined
 }

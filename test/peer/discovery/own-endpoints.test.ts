@@ -31,13 +31,13 @@ function world(address = '10.0.0.1:7946') {
     const task = aTask(id, desired)
     own.saw({ ...task, spec: { ...task.spec, networks, env } } satisfies AssignedTask, { id, state, message: '' })
   }
-  /** What was told since the last time. */
+  /** The sink's calls since the last check. */
   const news = (): string[] => told.splice(0)
   return { own, saw, news, rows }
 }
 
 t.test(
-  'a node belongs to a network from the first task of it that is here to the end of the last, and has rows of those that run',
+  'a node belongs to a network from its first task there to the end of its last, and publishes rows for running tasks',
   async (t) => {
     const { saw, news } = world()
     saw('x', 'accepted', [a, b])
@@ -54,7 +54,7 @@ t.test(
   },
 )
 
-t.test('an end is told once, whatever comes after it; a task that is forgotten alive ends too', async (t) => {
+t.test('a task’s end is reported once; forgetting a live task also ends it', async (t) => {
   const { own, saw, news } = world()
   saw('x', 'running', [a])
   saw('x', 'complete', [a])
@@ -67,7 +67,7 @@ t.test('an end is told once, whatever comes after it; a task that is forgotten a
   t.same(news(), ['attach a', 'set a y ready', 'delete a y', 'detach a'])
 })
 
-t.test('of a task that a restart found ended the network is said to be left, unless another task is on it', async (t) => {
+t.test('a task found ended at a restart detaches its network, unless another task uses it', async (t) => {
   const { saw, news } = world()
   saw('x', 'failed', [a])
   t.same(news(), ['detach a'])
@@ -77,7 +77,7 @@ t.test('of a task that a restart found ended the network is said to be left, unl
   t.same(news(), [])
 })
 
-t.test('when the node has another address, every endpoint that is left is told anew with it', async (t) => {
+t.test('all remaining endpoints are republished when the node’s address changes', async (t) => {
   const { own, saw, news, rows } = world()
   saw('x', 'running', [a, b])
   saw('y', 'running', [a])

@@ -39,7 +39,7 @@ const beginning: Beginning = {
 const ballot = { round: 3, id: 'aaaaaaaaaaaa' }
 const value = packBeginning(beginning)
 
-t.test('a beginning, and a memory of it, come back as they were', async (t) => {
+t.test('the initial state and the acceptor state survive encoding', async (t) => {
   t.strictSame(readBeginning(value), beginning)
   const memory = { promised: ballot, accepted: { ballot, value: new Uint8Array(value) }, decided: true }
   const packed = packMemory('root', memory)
@@ -48,7 +48,7 @@ t.test('a beginning, and a memory of it, come back as they were', async (t) => {
   t.equal(readDecided(packMemory('root', { ...memory, decided: false })), undefined)
 })
 
-t.test('what was promised under another token binds nobody', async (t) => {
+t.test('a promise made under another token is ignored', async (t) => {
   t.equal(readMemory('other', packMemory('root', { promised: ballot, accepted: undefined, decided: false })), undefined)
 })
 
@@ -61,7 +61,7 @@ const request = {
 }
 const answer = { from: undefined, known: [], answer: { type: 'promised', ballot, accepted: { ballot, value } } }
 
-t.test('spoilt questions, answers and beginnings are read or refused as bad messages, and nothing else happens', async (t) => {
+t.test('corrupted founding messages either parse or fail as bad messages', async (t) => {
   const readers: readonly (readonly [Uint8Array, (bytes: Uint8Array) => unknown])[] = [
     [encode(request), (bytes) => readMeetRequest(decode(bytes, 1e6))],
     [encode(answer), (bytes) => readMeetAnswer(decode(bytes, 1e6))],
@@ -88,7 +88,7 @@ t.test('spoilt questions, answers and beginnings are read or refused as bad mess
   t.ok(refused > 1_000, `${refused} of 3,000 were refused`)
 })
 
-t.test('bounds: a value, a list of addresses and a name beyond them are refused', async (t) => {
+t.test('an oversized value, address list or name is refused', async (t) => {
   const tooLong = [
     { ...request, question: { ...request.question, value: new Uint8Array(256 * 1024 + 1) } },
     { ...request, known: Array.from({ length: 65 }, (_, at) => `a:${at}`) },

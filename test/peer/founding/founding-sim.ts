@@ -1,4 +1,4 @@
-/** A small world for founding: processes that crash, forget and are cut off, on a virtual clock. */
+/** Simulates a founding in virtual time, with crashes, lost state and partitions. */
 import { below, type Random, seededRandom } from '../../../lib/base/random.js'
 import {
   type Attendee,
@@ -15,22 +15,22 @@ export interface Value {
 
 export interface SimOptions {
   readonly seed: number
-  /** Processes that run. */
+  /** The number of processes. */
   readonly processes: number
   readonly expect: number
-  /** Faults end then. */
+  /** The time at which faults stop. */
   readonly chaosMs: number
   readonly endMs: number
-  /** Times a process may come back without its memory, under a new id. */
+  /** How often a process may restart without its state, under a new id. */
   readonly amnesias: number
-  /** Cut in two for all of the time; undefined: cuts come and go. */
+  /** A permanent partition; if undefined, partitions come and go. */
   readonly halves?: readonly (readonly number[])[]
 }
 
 export interface SimResult {
-  /** One for each process that knows, in the order of the processes. */
+  /** One entry for each process that has decided, in process order. */
   readonly decided: readonly (Value | undefined)[]
-  /** Every value that anybody ever took for chosen. */
+  /** Every value that any process ever considered chosen. */
   readonly values: ReadonlySet<Value>
   readonly crashes: number
 }
@@ -41,7 +41,7 @@ interface Process {
   core: FoundingCore<Value>
   memory: FoundingMemory<Value> | undefined
   up: boolean
-  /** Of this start: what an earlier one scheduled is void. */
+  /** Identifies this run of the process. Events scheduled by an earlier run are dropped. */
   start: number
   writtenMs: number
   decided: Value | undefined
@@ -80,7 +80,7 @@ export function simulateFounding(o: SimOptions): SimResult {
   const travels = (a: number, b: number): boolean => reaches(a, b) && (!isChaos() || random() >= loss)
   const latencyMs = (): number => 1 + below(random, isChaos() && random() < 0.1 ? 4_000 : 60)
 
-  /** Acts once it is durable, unless the process died before. */
+  /** Acts once the state is durable, unless the process dies first. */
   const durably = (process: Process, memory: FoundingMemory<Value> | undefined, act: () => void): void => {
     const { start } = process
     if (memory === undefined) {

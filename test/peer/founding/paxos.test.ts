@@ -9,22 +9,19 @@ function run(o: Omit<SimOptions, 'seed'>, seeds: number): readonly (SimResult & 
   return Array.from({ length: seeds }, (_, seed) => ({ seed, ...simulateFounding({ ...o, seed }) }))
 }
 
-t.test(
-  'with loss, crashes, lost memories and cuts there is never a second cluster, and one as soon as all can talk',
-  async (t) => {
-    for (const expect of [1, 2, 3, 5]) {
-      let crashes = 0
-      for (const result of run({ ...chaos, processes: expect, expect, amnesias: expect - 1 }, 400)) {
-        crashes += result.crashes
-        const values = [...result.values]
-        const isOne = values.length === 1 && values[0]?.members.length === expect
-        const allKnow = result.decided.every((value) => value !== undefined && value.by === values[0]?.by)
-        if (!isOne || !allKnow) t.fail(`seed ${result.seed}, ${expect} processes: ${JSON.stringify(result)}`)
-      }
-      t.ok(crashes > 400, `${expect} processes: ${crashes} crashes in 400 runs, always one cluster`)
+t.test('loss, crashes, lost state and partitions never yield two clusters, and one forms once all can communicate', async (t) => {
+  for (const expect of [1, 2, 3, 5]) {
+    let crashes = 0
+    for (const result of run({ ...chaos, processes: expect, expect, amnesias: expect - 1 }, 400)) {
+      crashes += result.crashes
+      const values = [...result.values]
+      const isOne = values.length === 1 && values[0]?.members.length === expect
+      const allKnow = result.decided.every((value) => value !== undefined && value.by === values[0]?.by)
+      if (!isOne || !allKnow) t.fail(`seed ${result.seed}, ${expect} processes: ${JSON.stringify(result)}`)
     }
-  },
-)
+    t.ok(crashes > 400, `${expect} processes: ${crashes} crashes in 400 runs, always one cluster`)
+  }
+})
 
 t.test('with up to N - 1 more than expected there is still one cluster', async (t) => {
   for (const result of run({ ...chaos, processes: 5, expect: 3, amnesias: 0 }, 400)) {
@@ -33,7 +30,7 @@ t.test('with up to N - 1 more than expected there is still one cluster', async (
   t.pass('60 runs')
 })
 
-t.test('two halves that are cut off from the beginning found nothing, neither of them', async (t) => {
+t.test('neither half of a permanent partition founds a cluster', async (t) => {
   const halves = [
     [0, 1, 2],
     [3, 4],
@@ -44,12 +41,12 @@ t.test('two halves that are cut off from the beginning found nothing, neither of
   t.pass('30 runs')
 })
 
-t.test('this simulation finds a second cluster where there can be one: a majority of the expected would not do', async (t) => {
+t.test('the simulation detects a second cluster when quorums are too small', async (t) => {
   const results = run({ ...chaos, processes: 5, expect: 2, amnesias: 4 }, 60)
   t.ok(results.some(({ values }) => values.size > 1))
 })
 
-t.test('what was chosen is what a restarted process says, and all it says', async (t) => {
+t.test('a restarted process answers only with the chosen value', async (t) => {
   const value = { by: 'a', members: ['a'] }
   const memory = { promised: { round: 3, id: 'a' }, accepted: { ballot: { round: 3, id: 'a' }, value }, decided: true }
   const core = new FoundingCore({ id: 'b', name: 'b', address: 'b:1' }, 3, seededRandom(1), memory)

@@ -5,7 +5,7 @@ import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ownRecordGone } from '../../../lib/peer/joining/check-own-record.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-t.test('a manager that waits for its leader believes of managers alone that its record is gone', async (t) => {
+t.test('a manager waiting for a leader accepts only from managers that its record is gone', async (t) => {
   const clock = new ManualClock()
   const roles = new Map([['ma', 'worker']])
   const asked: string[] = []
@@ -27,7 +27,7 @@ t.test('a manager that waits for its leader believes of managers alone that its 
   })
   clock.advance(5_000)
   await new Promise((resolve) => setImmediate(resolve))
-  t.same(asked, [], 'one was a manager')
+  t.same(asked, [], 'a former manager is not asked')
   roles.set('mb', 'manager')
   clock.advance(5_000)
   t.match(await gone, { code: 'ERR_SKEIN_NOT_FOUND', message: /has no record of it/ })

@@ -6,12 +6,12 @@ import { Seeds } from '../../../lib/peer/client/seeds.js'
 import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-/** A keeper with one name in its join string (none without names), and who answers where; a worker's, unless it is told who leads. */
+/** A `SeedKeeper` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
 function world(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
   const clock = new ManualClock()
   const here = new Map<string, { readonly node: string; readonly role: 'manager' | 'worker' }>()
   const linked = new Set<string>()
-  /** Who is linked as a worker, and names these. */
+  /** A node that is linked as a worker and reports these managers. */
   const demoted = new Map<string, readonly string[]>()
   const dialled: string[] = []
   const refusals: string[] = []
@@ -41,7 +41,7 @@ function world(names: string[] | undefined, manager?: { leaderNode(): string | u
       managers = news
     },
   })
-  /** Time passes, and what it set going comes to its end. */
+  /** Advances the clock and lets the triggered work finish. */
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 500) {
       clock.advance(500)
@@ -51,7 +51,7 @@ function world(names: string[] | undefined, manager?: { leaderNode(): string | u
   return { keeper, clock, here, linked, refusals, demoted, dialled, pass, managers: () => managers }
 }
 
-t.test('a worker that lost every manager it knew finds them where the name of its join string leads now', async (t) => {
+t.test('a worker that lost all known managers finds them by resolving its join string again', async (t) => {
   const names = ['10.0.0.1']
   const { keeper, here, linked, dialled, pass, managers } = world(names)
   linked.add('ma')
@@ -68,7 +68,7 @@ t.test('a worker that lost every manager it knew finds them where the name of it
   keeper.stop()
 })
 
-t.test('a worker whose only manager was demoted meanwhile asks that one, and its join string if it has one', async (t) => {
+t.test('a worker whose only manager was demoted asks that node and tries its join string', async (t) => {
   const moved = { node: 'mb', address: '10.0.0.2:7946' }
   for (const names of [undefined, ['10.0.0.1', '10.0.0.2']]) {
     const { keeper, here, linked, demoted, dialled, pass, managers } = world(names)
@@ -83,14 +83,14 @@ t.test('a worker whose only manager was demoted meanwhile asks that one, and its
   }
 })
 
-t.test('once it has one it looks no further, and when it is stopped it looks no more', async (t) => {
+t.test('the search ends when a manager is found or the keeper stops', async (t) => {
   const names = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
   const { keeper, clock, here, linked, dialled, pass, managers } = world(names)
   here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
   const set = here.get.bind(here)
   here.get = (address) => {
     const found = set(address)
-    if (found !== undefined) linked.add(found.node) // as the pool does that made this link
+    if (found !== undefined) linked.add(found.node) // as a real pool does after a dial
     return found
   }
   keeper.start()
@@ -107,26 +107,23 @@ t.test('once it has one it looks no further, and when it is stopped it looks no 
   t.equal(clock.pending, 0)
 })
 
-t.test(
-  'a manager without a leader dials whom its join string names, and leaves links that stand alone; with one it asks nobody',
-  async (t) => {
-    let leader: string | undefined
-    const { keeper, here, linked, dialled, pass, managers } = world(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
-      leaderNode: () => leader,
-    })
-    const known = managers()
-    linked.add('ma')
-    here.set('10.0.0.8:7946', { node: 'mb', role: 'manager' }).set('10.0.0.9:7946', { node: 'mc', role: 'manager' })
-    keeper.start()
-    await pass(4_000)
-    t.same(dialled, ['10.0.0.8:7946', '10.0.0.9:7946'], 'one of them is not enough to elect')
-    t.equal(managers(), known, 'where managers are its own records say')
-    leader = 'mb'
-    await pass(60_000)
-    t.equal(dialled.length, 2)
-    keeper.stop()
-  },
-)
+t.test('a manager dials its join string only while it has no leader, and leaves existing links alone', async (t) => {
+  let leader: string | undefined
+  const { keeper, here, linked, dialled, pass, managers } = world(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
+    leaderNode: () => leader,
+  })
+  const known = managers()
+  linked.add('ma')
+  here.set('10.0.0.8:7946', { node: 'mb', role: 'manager' }).set('10.0.0.9:7946', { node: 'mc', role: 'manager' })
+  keeper.start()
+  await pass(4_000)
+  t.same(dialled, ['10.0.0.8:7946', '10.0.0.9:7946'], 'one of them is not enough to elect')
+  t.equal(managers(), known, 'a manager takes addresses from its own records')
+  leader = 'mb'
+  await pass(60_000)
+  t.equal(dialled.length, 2)
+  keeper.stop()
+})
 
 t.test('a manager that is known by a name is found at its address once, and its link left alone', async (t) => {
   const { keeper, here, linked, dialled, pass } = world(['10.0.0.8'], { leaderNode: () => undefined })
@@ -138,7 +135,7 @@ t.test('a manager that is known by a name is found at its address once, and its 
   t.same(dialled, ['10.0.0.8:7946'])
 })
 
-t.test('a node that was removed meanwhile hears it from whoever is a manager now', async (t) => {
+t.test('a removed node learns of its removal from any current manager', async (t) => {
   const { keeper, here, pass, refusals } = world(['10.0.0.8'])
   here.set('10.0.0.8:7946', { node: 'strict', role: 'manager' })
   keeper.start()

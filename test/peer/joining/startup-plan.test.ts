@@ -6,19 +6,16 @@ import type { StoredKeys } from '../../../lib/security/index.js'
 
 const world = { dir: '/d', name: 'm', isNamed: true, joinString: undefined, nowMs: Date.now(), random: seededRandom(1) }
 
-t.test(
-  'what a cluster was founded with is good until its first records are written, whatever the directory still holds',
-  async (t) => {
-    const founder = await planPeer({ ...world, stored: undefined, keys: undefined })
-    const keys: StoredKeys = { ...founder.keys, meeting: new Uint8Array(9) }
-    const planned = async (more: Partial<StoredIdentity>): Promise<StoredKeys> => {
-      const stored = { ...founder.identity, epoch: 1, ...more } as StoredIdentity
-      return (await planPeer({ ...world, stored, keys } satisfies PlanWorld)).keys
-    }
-    t.equal(await planned({}), keys, 'it ended before they were')
-    const { founding: _, meeting: __, ...rest } = keys
-    // Between the two writes that follow them: the one says so, the other was not made.
-    t.match(await planned({ founding: undefined, hasLog: true }), { ...rest, founding: undefined, meeting: undefined })
-    t.equal((await planned({ founding: undefined, hasLog: true })).meeting, undefined)
-  },
-)
+t.test('founding data is used only until the first records are written, even if it is still on disk', async (t) => {
+  const founder = await planPeer({ ...world, stored: undefined, keys: undefined })
+  const keys: StoredKeys = { ...founder.keys, meeting: new Uint8Array(9) }
+  const planned = async (more: Partial<StoredIdentity>): Promise<StoredKeys> => {
+    const stored = { ...founder.identity, epoch: 1, ...more } as StoredIdentity
+    return (await planPeer({ ...world, stored, keys } satisfies PlanWorld)).keys
+  }
+  t.equal(await planned({}), keys, 'stopped before the first records')
+  const { founding: _, meeting: __, ...rest } = keys
+  // A crash after the identity was updated but before the keys were.
+  t.match(await planned({ founding: undefined, hasLog: true }), { ...rest, founding: undefined, meeting: undefined })
+  t.equal((await planned({ founding: undefined, hasLog: true })).meeting, undefined)
+})

@@ -32,12 +32,12 @@ function standing() {
 
 const removed = (node: string) => new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed`, { node })
 
-t.test('who waits says every now and then for what, and what stands in the way; then it is quiet', async (t) => {
+t.test('a wait periodically logs its goal and its obstacle until it ends', async (t) => {
   const { subject, clock, words, missed } = standing()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
   clock.advance(4_000)
-  t.same(words, [], 'an election is no news')
+  t.same(words, [], 'nothing is logged during a normal election')
   clock.advance(1_000)
   missed(new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1: connection refused', { address: 'a:1' }))
   clock.advance(30_000)
@@ -47,7 +47,7 @@ t.test('who waits says every now and then for what, and what stands in the way; 
   t.equal(clock.waiting(), 0)
 })
 
-t.test('a manager’s word that this node was removed ends the wait; that another one was removed does not', async (t) => {
+t.test('the wait fails when a manager reports that this node was removed, but not for another node', async (t) => {
   const { subject, missed } = standing()
   const waited = subject.waitFor('a leader is known', deferred().promise)
   missed(removed('m2'))
@@ -56,7 +56,7 @@ t.test('a manager’s word that this node was removed ends the wait; that anothe
   t.match(await subject.over, { code: 'ERR_SKEIN_REMOVED' })
 })
 
-t.test('a manager’s word that another process runs as this node ends the wait', async (t) => {
+t.test('the wait fails when a manager reports a duplicate of this node', async (t) => {
   const { subject, missed } = standing()
   const waited = subject.waitFor('a leader is known', deferred().promise)
   missed(new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as node me', { kind: 'node', name: 'me' }))
@@ -64,7 +64,7 @@ t.test('a manager’s word that another process runs as this node ends the wait'
 })
 
 t.test(
-  'of two processes of one node a manager ends when it is refused, and a worker that is new; one that runs goes on: the other may have a stolen key',
+  'a manager or new worker stops when refused as a duplicate; an established worker continues, as its key may be stolen',
   async (t) => {
     const ends = [
       { isManager: true, ranMs: 3_600_000, code: 'ERR_SKEIN_ALREADY_EXISTS' },
@@ -82,7 +82,7 @@ t.test(
   },
 )
 
-t.test('the wait ends when most managers know no root of its certificate; one of them may have been away itself', async (t) => {
+t.test('the wait fails only when a majority of managers rejects the certificate’s root', async (t) => {
   const { subject, missed, linked } = standing()
   let isOver = false
   const waited = subject.waitFor('a session with the leader', deferred().promise).finally(() => {
@@ -98,7 +98,7 @@ t.test('the wait ends when most managers know no root of its certificate; one of
   await t.rejects(waited, { code: 'ERR_SKEIN_BAD_CERTIFICATE' })
 })
 
-t.test('a peer that runs is not ended by ends that know no root of its certificate: they proved nothing', async (t) => {
+t.test('unauthenticated rejections of its root do not stop a running peer', async (t) => {
   const { subject, clock, missed, state, stop } = standing()
   state.runningSinceMs = clock.now()
   const promoted = subject.waitFor('a leader is known', deferred().promise)
@@ -114,7 +114,7 @@ t.test('a peer that runs is not ended by ends that know no root of its certifica
   await t.rejects(promoted, { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('stopped, a wait ends with why this peer failed, if it did', async (t) => {
+t.test('a stopped wait rejects with the peer’s failure, if there was one', async (t) => {
   const quiet = standing()
   const waited = quiet.subject.waitFor('a leader is known', deferred().promise)
   quiet.stop.abort()
@@ -127,7 +127,7 @@ t.test('stopped, a wait ends with why this peer failed, if it did', async (t) =>
   await t.rejects(failing.subject.waitFor('more', deferred().promise), { code: 'ERR_SKEIN_REMOVED' }, 'and every later one')
 })
 
-t.test('a key that is only not known yet alarms nobody; that it stays so is said with the remedy', async (t) => {
+t.test('the remedy for an unknown key is logged only if the key stays unknown', async (t) => {
   const { subject, clock, words, missed } = standing()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)

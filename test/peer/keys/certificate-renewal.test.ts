@@ -9,7 +9,7 @@ const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const authority = await TestAuthority.make()
 const startMs = Date.now()
 
-/** One keeper and the leader that answers it, each with a clock of its own. @param ageMs of the certificate it begins with, by the keeper's clock. */
+/** A keeper and a leader with separate clocks. @param ageMs age of the initial certificate by the keeper's clock */
 function world(t: { teardown(act: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
@@ -45,24 +45,24 @@ function world(t: { teardown(act: () => unknown): void }, ageMs: number) {
   })
   t.teardown(() => keeper.stop())
   keeper.start()
-  /** Time passes, and what it set going comes to its end. */
+  /** Advances the clock and lets the triggered work finish. */
   const pass = async (ms: number, stepMs: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += stepMs) {
       clock.advance(stepMs)
-      // Keys are made beside this thread; when all is done the next look is planned.
+      // Keys are generated on another thread. The next timer is set when the renewal has finished.
       while (clock.pending === 0) await new Promise((resolve) => setImmediate(resolve))
     }
   }
   return { clock, credentials, state, warnings, adopted, pass }
 }
 
-t.test('what a leader whose clock is ahead makes is not taken: the words name both clocks, and it is asked again', async (t) => {
+t.test('a certificate from a leader whose clock is ahead is refused, with both times logged, and requested again', async (t) => {
   const { credentials, state, warnings, adopted, pass } = world(t, 45 * dayMs)
   const { certificate } = credentials
   state.leaderAheadMs = 30 * dayMs
   await pass(3 * hourMs, hourMs)
   t.equal(adopted.length, 0)
-  t.equal(credentials.certificate, certificate, 'the one there is stays')
+  t.equal(credentials.certificate, certificate, 'the current certificate stays')
   t.ok(state.asked >= 3 && warnings.length === state.asked, `${state.asked} times`)
   // Midnight may have passed in these hours.
   const day = (atMs: number): string =>
@@ -74,7 +74,7 @@ t.test('what a leader whose clock is ahead makes is not taken: the words name bo
     t.match(words, 'set right')
   }
 
-  t.test('the clock is put right: the next answer is taken', async (t) => {
+  t.test('renewal succeeds once the leader’s clock is corrected', async (t) => {
     state.leaderAheadMs = 0
     await pass(hourMs, hourMs)
     t.equal(adopted.length, 1)
@@ -83,7 +83,7 @@ t.test('what a leader whose clock is ahead makes is not taken: the words name bo
   })
 })
 
-t.test('with an own clock that is behind nothing is taken either, and everything is well when it is put right', async (t) => {
+t.test('renewal fails while the local clock is behind, and succeeds once it is corrected', async (t) => {
   const { clock, state, warnings, adopted, pass } = world(t, 60 * dayMs)
   clock.aheadMs = -10 * dayMs
   await pass(3 * hourMs, hourMs)
@@ -95,7 +95,7 @@ t.test('with an own clock that is behind nothing is taken either, and everything
   t.equal(state.asked, warnings.length + 1)
 })
 
-t.test('an answer that has ended already by the own clock is not taken', async (t) => {
+t.test('a certificate that has already expired by the local clock is refused', async (t) => {
   const { state, warnings, adopted, pass } = world(t, 45 * dayMs)
   state.leaderAheadMs = -91 * dayMs
   await pass(hourMs, hourMs)
@@ -103,7 +103,7 @@ t.test('an answer that has ended already by the own clock is not taken', async (
   t.match(warnings[0], 'expired')
 })
 
-t.test('a certificate that begins in the future is due: it was made while a clock was ahead, and nobody takes it', async (t) => {
+t.test('a certificate that is not yet valid is due for renewal', async (t) => {
   for (const aheadMs of [2 * dayMs, 30 * dayMs]) {
     const { adopted, pass } = world(t, -aheadMs)
     await pass(1, 1)
@@ -114,9 +114,9 @@ t.test('a certificate that begins in the future is due: it was made while a cloc
   t.equal(adopted.length, 0, 'clocks may differ by hours')
 })
 
-t.test('an own clock that was ahead for a while leaves a certificate that is renewed within the hour', async (t) => {
+t.test('a certificate issued while the clock was ahead is renewed within an hour', async (t) => {
   const { clock, credentials, state, adopted, pass } = world(t, 0)
-  // Leader and node alike: by both it was time.
+  // The renewal is due by both the leader's and the node's clock.
   clock.aheadMs = state.leaderAheadMs = 50 * dayMs
   await pass(2 * hourMs, hourMs)
   t.equal(adopted.length, 1)
@@ -127,7 +127,7 @@ t.test('an own clock that was ahead for a while leaves a certificate that is ren
   t.ok((credentials.certificate?.notBeforeMs ?? 0) < startMs + dayMs)
 })
 
-t.test('where every new certificate is old already by the own clock, they are not asked for without a pause', async (t) => {
+t.test('renewal backs off if every new certificate is already due by the local clock', async (t) => {
   const { state, adopted, pass } = world(t, 45 * dayMs)
   state.leaderAheadMs = -80 * dayMs
   await pass(6 * hourMs, 60_000)

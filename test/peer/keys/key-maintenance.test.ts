@@ -34,7 +34,7 @@ function issue(publicKey: Uint8Array, nowMs: number, lifeMs: number = lifetimes.
   )
 }
 
-/** One manager of two. @param ageMs of the certificate it begins with, by its own clock. */
+/** One of two managers. @param ageMs age of the initial certificate by the manager's clock */
 async function world(t: { teardown(act: () => unknown): void }, ageMs: number, store?: Pick<KeyStore, 'seals' | 'write'>) {
   const clock = new SetClock({ wallStartMs: startMs })
   const keys = await makeKeyPair()
@@ -72,7 +72,7 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
   const pool = {
     observe: () => () => undefined,
     link: () => undefined,
-    // A worker by now, and one that was found through it.
+    // A demoted manager, and a manager that was found through it.
     links: [
       { identity: { role: 'worker' }, dialledAt: 'there:1' },
       { identity: { role: 'manager' }, dialledAt: 'found:1' },
@@ -120,13 +120,13 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
     await work.stop()
   })
   work.keepCertificate()
-  /** What others see: whether they would take it. */
+  /** Whether other peers would accept the presented certificate. */
   const isTaken = (byMs: number): boolean => {
     try {
       checkTime(readCertificate(own.credentials.state.own?.certificate ?? new Uint8Array()), byMs)
       return true
     } catch {
-      return false // the only thing it throws for
+      return false // throws only for a refused certificate
     }
   }
   const until = async (holds: () => boolean): Promise<void> => {
@@ -140,7 +140,7 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
   return { clock, own, certificate, state, dialled, isTaken, until, lead }
 }
 
-t.test('a manager whose certificate begins in the future shows one of its own making, and asks for another', async (t) => {
+t.test('a manager whose certificate is not yet valid presents a self-issued one and requests a renewal', async (t) => {
   const { clock, state, isTaken, until, lead } = await world(t, -30 * dayMs)
   t.notOk(isTaken(startMs))
   clock.advance(1)
@@ -148,11 +148,11 @@ t.test('a manager whose certificate begins in the future shows one of its own ma
   t.ok(isTaken(clock.wallMs()))
   lead()
   await until(() => state.adopted === 1)
-  t.ok(isTaken(clock.wallMs() + 89 * dayMs), 'of a whole life')
+  t.ok(isTaken(clock.wallMs() + 89 * dayMs), 'valid for a full lifetime')
 })
 
 t.test(
-  'what a manager whose own clock is behind shows is taken by the others all along, and its own is back with the clock',
+  'a manager whose clock is behind stays accepted, and returns to its stored certificate once the clock is corrected',
   async (t) => {
     const { clock, own, certificate, state, isTaken, until } = await world(t, dayMs)
     clock.aheadMs = -10 * dayMs
@@ -161,9 +161,9 @@ t.test(
     const shown = (): Uint8Array | undefined => own.credentials.state.own?.certificate
     t.notSame(shown(), certificate, 'it cannot know which clock is wrong')
     t.ok(isTaken(startMs) && isTaken(clock.wallMs()) && isTaken(startMs + 80 * dayMs))
-    t.equal(own.certificate, certificate, 'and nothing of it is kept')
+    t.equal(own.certificate, certificate, 'the temporary certificate is not saved')
     clock.aheadMs = 0
-    // The one it asks does not answer, and is given up in time.
+    // The other manager does not answer, so the request times out.
     for (let passed = 0; passed < 120_000 && shown() !== certificate; passed += 1_000) {
       clock.advance(1_000)
       for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
@@ -172,7 +172,7 @@ t.test(
   },
 )
 
-t.test('managers that were found since are asked as well: all it knew may be workers by now', async (t) => {
+t.test('renewal also asks newly found managers, since all known ones may be demoted', async (t) => {
   const { clock, dialled, until } = await world(t, 100 * dayMs)
   for (const address of ['there:1', 'found:1']) {
     await until(() => {
@@ -182,7 +182,7 @@ t.test('managers that were found since are asked as well: all it knew may be wor
   }
 })
 
-t.test('a manager that begins to lead while it asks another for its certificate makes it itself at once', async (t) => {
+t.test('a manager that is elected during a renewal issues its own certificate at once', async (t) => {
   const { clock, state, until, lead } = await world(t, 100 * dayMs)
   clock.advance(1)
   await until(() => state.dials === 1)

@@ -14,7 +14,7 @@ function answerOf(certificate: Uint8Array, version: number): RenewAnswer {
   return { certificate, trust, role: 'worker', raftId: undefined, dataKey: undefined, was: 'worker', version }
 }
 
-/** Keys of a worker whose directory takes nothing until `clear`. */
+/** The keys of a worker whose directory refuses writes until `clear`. */
 async function blocked(t: Test) {
   const dir = t.testdir()
   const clock = new SetClock({ wallStartMs: Date.now() })
@@ -43,7 +43,7 @@ t.test('keys that could not be saved are saved as soon as there is room', async 
   const { own, clock, onDisk, clear, timesShown } = await blocked(t)
   t.notOk(await onDisk())
   t.ok(own.isHeldBack)
-  t.same([own.credentials.certificate, timesShown()], [undefined, 0], 'and shown to nobody before')
+  t.same([own.credentials.certificate, timesShown()], [undefined, 0], 'not presented before it is saved')
   clear()
   while (!(await onDisk())) {
     clock.advance(1_000)
@@ -55,14 +55,14 @@ t.test('keys that could not be saved are saved as soon as there is room', async 
   t.equal(timesShown(), 1)
 })
 
-t.test('... at the latest when the peer stops', async (t) => {
+t.test('unsaved keys are saved when the peer stops', async (t) => {
   const { own, onDisk, clear } = await blocked(t)
   clear()
   await own.stop()
   t.ok(await onDisk())
 })
 
-t.test('a worker refuses who was removed, and says what helps', async (t) => {
+t.test('a worker refuses a removed node and names the remedy', async (t) => {
   const stored = {
     keys: await makeKeyPair(),
     certificate: undefined,
@@ -75,7 +75,7 @@ t.test('a worker refuses who was removed, and says what helps', async (t) => {
   t.equal(own.admit('other'), undefined)
 })
 
-t.test('an answer that was long on its way takes back no later news of roots', async (t) => {
+t.test('a delayed renewal answer does not undo a newer root update', async (t) => {
   const { trust } = authority
   const own = new OwnKeys(
     { keys: await makeKeyPair(), certificate: undefined, trust, dataKey: undefined, founding: undefined },
@@ -93,7 +93,7 @@ t.test('an answer that was long on its way takes back no later news of roots', a
   t.same(own.credentials.state.trust, trust)
 })
 
-t.test('who stops waits for the write that is under way: the next process may write there', async (t) => {
+t.test('stop waits for the pending write, so that another process can use the directory', async (t) => {
   const { trust } = authority
   const stored = { keys: await makeKeyPair(), certificate: undefined, trust, dataKey: undefined, founding: undefined }
   let written = 0

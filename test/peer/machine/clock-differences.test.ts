@@ -1,19 +1,19 @@
 import t from 'tap'
 import { ClockDifferences } from '../../../lib/peer/machine/clock-differences.js'
 
-/** A row as it comes: the node's own time when it wrote it, and ours when it was here. */
+/** A row's timestamp by the sender's clock, and its arrival time by the local clock. */
 type Row = readonly [theirs: number, ours: number]
 
 function afterRows(rows: readonly Row[]): number | undefined {
   const clocks = new ClockDifferences()
   for (const [at, [wallMs, ours]] of rows.entries()) {
     clocks.saw('w1', { count: at + 1, wallMs }, ours)
-    clocks.saw('w1', { count: at + 1, wallMs }, ours + 5_000) // the same statement comes again
+    clocks.saw('w1', { count: at + 1, wallMs }, ours + 5_000) // a duplicate of the same row
   }
   return clocks.aheadMs('w1')
 }
 
-t.test('a clock is compared by what its node writes, and the way of a row is not taken for a difference', async (t) => {
+t.test('clock offsets are estimated from row timestamps, ignoring transit delay', async (t) => {
   const cases: readonly (readonly [what: string, rows: readonly Row[], expected: number | undefined])[] = [
     ['nothing was sent', [], undefined],
     ['a clock like ours, 100 ms away', [[1_000_000, 1_000_100]], -100],
@@ -28,7 +28,7 @@ t.test('a clock is compared by what its node writes, and the way of a row is not
       -60_000,
     ],
     [
-      'the first row lay elsewhere, the next came at once',
+      'the first row was delayed, the next was not',
       [
         [960_000, 1_000_000],
         [1_020_000, 1_020_050],

@@ -3,7 +3,7 @@ import { type Deferred, deferred } from '../../../lib/base/deferred.js'
 import { HealthMeter } from '../../../lib/peer/machine/health-meter.js'
 import { freeDiskBytes } from '../../../lib/peer/machine/system-world.js'
 
-t.test('it says how long writes to the log take of late, and nothing of that once it has no log', async (t) => {
+t.test('the meter reports recent log sync times only while there is a log', async (t) => {
   let syncs: { count: number; sum: number; max: number } | undefined = { count: 0, sum: 0, max: 0 }
   const health = new HealthMeter({
     diskFreeBytes: async () => undefined,
@@ -23,7 +23,7 @@ t.test('it says how long writes to the log take of late, and nothing of that onc
   t.same(health.sample(), {}, 'demoted')
 })
 
-t.test('a disk that does not answer is asked once, and holds nothing up', async (t) => {
+t.test('a hung disk is queried once and blocks nothing', async (t) => {
   const looks: Deferred<number | undefined>[] = []
   const health = new HealthMeter({
     diskFreeBytes: () => {

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { LoadAges } from '../../../lib/peer/machine/load-ages.js'
 
-t.test('the age of a load is that of its count: the same again, or hidden meanwhile, makes it no younger', async (t) => {
+t.test('a load report does not become fresher by being repeated or hidden', async (t) => {
   const ages = new LoadAges()
   t.equal(ages.ageMs('a', 5), undefined)
   ages.saw('a', undefined, 5)
-  t.equal(ages.ageMs('a', 5), undefined, 'never said anything')
+  t.equal(ages.ageMs('a', 5), undefined, 'never reported')
   ages.saw('a', { count: 7 }, 10)
   ages.saw('a', { count: 7 }, 40)
   t.equal(ages.ageMs('a', 50), 40)
@@ -16,7 +16,7 @@ t.test('the age of a load is that of its count: the same again, or hidden meanwh
   t.equal(ages.ageMs('a', 100), 10)
 })
 
-t.test('a node that starts anew counts from one, and is heard; one that is forgotten never said anything', async (t) => {
+t.test('a restarted node’s lower count is a new report; a forgotten node has no age', async (t) => {
   const ages = new LoadAges()
   ages.saw('a', { count: 500 }, 0)
   ages.saw('a', { count: 1 }, 100)

@@ -6,7 +6,7 @@ import { LoadMeter } from '../../../lib/peer/machine/load-meter.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 t.test(
-  'load is told when it differs by more than a tenth, after ten seconds at the earliest, and once a minute in any case',
+  'load is published when it changes by more than a tenth, at most every ten seconds, and at least once a minute',
   async (t) => {
     const clock = new ManualClock()
     const told: LoadRow[] = []
@@ -35,18 +35,18 @@ t.test(
     clock.advance(2_000)
     t.equal(told.length, 11)
     clock.advance(60_000)
-    t.ok((told.at(-1)?.cpu ?? 0) > 0.95, 'the average comes to it')
+    t.ok((told.at(-1)?.cpu ?? 0) > 0.95, 'the average converges')
     const before = told.length
     tasks = 3
     clock.advance(2_000)
     t.equal(told.length, before + 1)
-    t.equal(told.at(-1)?.tasks, 3, 'another task is told at once')
+    t.equal(told.at(-1)?.tasks, 3, 'a new task is published at once')
     meter.stop()
     t.equal(clock.pending, 0)
   },
 )
 
-t.test('what an idle machine does by the way is no news', async (t) => {
+t.test('background noise on an idle machine is not published', async (t) => {
   const clock = new ManualClock()
   const random = seededRandom(7)
   const told: LoadRow[] = []
@@ -69,7 +69,7 @@ t.test('what an idle machine does by the way is no news', async (t) => {
   meter.stop()
 })
 
-t.test('a process whose timers run late says so', async (t) => {
+t.test('late timers are reported as lag', async (t) => {
   const clock = new ManualClock()
   const told: LoadRow[] = []
   const meter = new LoadMeter({
@@ -87,10 +87,10 @@ t.test('a process whose timers run late says so', async (t) => {
   meter.stop()
 })
 
-t.test('the number of a start is above every earlier one, whatever became of the disk or the clock', async (t) => {
+t.test('an epoch is above all earlier ones, despite a lost disk or a wrong clock', async (t) => {
   t.equal(nextEpoch(undefined, 5_000_000), 5_000)
   t.equal(nextEpoch(5_000, 5_000_999), 5_001, 'twice within a second')
   t.equal(nextEpoch(9_000, 5_000_000), 9_001, 'the clock was set back')
-  t.equal(nextEpoch(9_000, Date.UTC(2107, 0)), 9_001, 'a clock that cannot be right has no say')
-  t.equal(nextEpoch(2 ** 32, 5_000_000), 5_000, 'nor has what it left behind')
+  t.equal(nextEpoch(9_000, Date.UTC(2107, 0)), 9_001, 'an impossible clock is ignored')
+  t.equal(nextEpoch(2 ** 32, 5_000_000), 5_000, 'an impossible stored epoch is ignored')
 })

@@ -6,7 +6,7 @@ import { eventually, startPeer } from '../../cluster/support.js'
 const members = (peer: Peer): unknown => peer.metrics().skein_members
 
 t.test(
-  'real processes: one that stops for 4 s loses nothing, one that is killed is missed by everybody',
+  'real processes: a peer paused for 4 s loses nothing, and all peers detect a killed one',
   { timeout: 120_000 },
   async (t) => {
     const first = await startPeer(t, { name: 'm1' })
@@ -61,7 +61,7 @@ t.test(
     await fleet.kill(machine)
     await eventually('three members', async () => here.every((peer) => members(peer) === 3))
     await eventually('it is down', async () => (await first.nodes.get(id)).state === 'down')
-    t.equal((await first.nodes.get(id)).load, undefined, 'who is down says nothing')
+    t.equal((await first.nodes.get(id)).load, undefined, 'a down node has no load')
     await eventually('its task runs elsewhere', async () => {
       const { items } = await first.tasks.list({ service: 'idle' })
       const live = items.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
@@ -70,7 +70,7 @@ t.test(
 
     const datagrams = here.map((peer) => peer.metrics().skein_datagrams_received_total)
     t.ok(Number(datagrams[0]) > 0 && Number(datagrams[1]) > 0, 'they were probed by datagrams')
-    t.equal(datagrams[2], undefined, 'and who wanted none over its links')
+    t.equal(datagrams[2], undefined, 'a peer without datagrams was probed over links')
     t.equal(linksOnly.metrics().skein_swim_stream_only, 1)
   },
 )

@@ -1,16 +1,18 @@
-/** How long answers name a machine that is gone: endpoint rows under real membership. Everything of both, and all times, are virtual. */
+/**
+ * Measures how long a lost machine's endpoints stay visible, with the real membership protocol on a simulated network and clock.
+ */
 import t from 'tap'
 import type { PeerMembership } from '../../../lib/peer/membership/peer-membership.js'
 import { NetworkTown, serviceA } from '../discovery/network-town.js'
 import { type Resident, Town } from '../town.js'
 
 const nodes = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3', 'w4', 'w5']
-/** From the moment a resolver's own membership gave the machine up. */
+/** Counted from the moment a resolver's own membership declares the machine dead. */
 const cleanWithinMs = 500
-/** The bar for the loss of a host among up to a hundred members, all of which know of it by then. */
+/** Time limit for all of up to 100 members to detect a lost host. */
 const knownWithinMs = 6_500
 
-/** Membership with the names that rows go by. */
+/** Adapts membership to the node names that rows use. */
 function named(
   { membership }: Resident,
   residents: ReadonlyMap<string, Resident>,
@@ -25,7 +27,7 @@ function named(
 }
 
 t.test(
-  'when a machine is lost and nobody refuses for it, every resolver is clean within 500 ms of its membership’s verdict (moby#35548)',
+  'every resolver drops a silently lost machine’s endpoints within 500 ms of its membership’s verdict (moby#35548)',
   async (t) => {
     const members = new Town(t)
     const rows = await NetworkTown.open(nodes, 1, members.clock)
@@ -34,14 +36,14 @@ t.test(
     const residentOf = (name: string): Resident => residents.get(name) as Resident
     await members.until(() => members.isOne(), 20_000)
     for (const name of nodes) rows.process(name).networks.followMembers(named(residentOf(name), residents))
-    // On w1 two, so that it still belongs to the network when one has ended; on w5 none, so that it resolves nothing.
+    // w1 has two tasks, so that it stays on the network when one ends. w5 has none, so it resolves nothing.
     const [lost, ended] = [await rows.runTask(serviceA, 1, 'w1'), await rows.runTask(serviceA, 2, 'w1')]
     const others = [await rows.runTask(serviceA, 3, 'w2'), await rows.runTask(serviceA, 4, 'w3')]
     others.push(await rows.runTask(serviceA, 5, 'w4'))
     const resolvers = nodes.filter((name) => name !== 'w1' && name !== 'w5')
     const says = (name: string): string => rows.shown(name, 'a-service').join()
     await members.until(() => resolvers.every((name) => says(name) === [lost, ended, ...others].join()), 5_000)
-    // The word that takes one back is lost, and the machine with it.
+    // The message that deletes one row is lost together with the machine.
     rows.loses = ({ from }) => from === 'w1'
     await rows.report(ended, 'failed')
     await members.pass(100)
@@ -58,7 +60,7 @@ t.test(
       if (says(name) === others.join() && !cleanMs.has(name)) cleanMs.set(name, nowMs)
       return knownMs.has(name) && cleanMs.has(name)
     }
-    // All of them at every step, also those after one that is not there yet.
+    // Check every resolver at every step, without stopping at the first that is not done.
     await members.until(() => resolvers.filter((name) => !lookOf(name)).length === 0, 60_000)
     for (const name of resolvers) {
       const tookMs = (cleanMs.get(name) ?? Number.NaN) - (knownMs.get(name) ?? Number.NaN)

@@ -13,7 +13,7 @@ const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
 }
 
-/** The members now are `number` of one epoch, which counts the changes. */
+/** A list of `number` members. Their shared epoch counts the changes. */
 function world(number = 3) {
   const clock = new ManualClock()
   const group = { epoch: 0, snapshots: 0 }
@@ -30,7 +30,7 @@ function world(number = 3) {
     })
     return { members: Array.from({ length: number }, (_none, at) => member(at)) }
   }
-  /** What was written, by its epoch, and how each write ends. */
+  /** Each write's epoch, and a handle to finish the write. */
   const writes: { readonly epoch: number | undefined; readonly end: Deferred<void> }[] = []
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (_about: object, words: string) => warnings.push(words) }
@@ -44,7 +44,7 @@ function world(number = 3) {
       await end.promise
     },
   })
-  /** Something changes every so often, and each write takes so long as is told, or for ever. */
+  /** Makes periodic changes. Each write takes the given time, or hangs. */
   const live = async (ms: number, { everyMs, writeMs }: { everyMs: number; writeMs: number }): Promise<void> => {
     for (let passed = 0; passed < ms; passed += everyMs) {
       group.epoch++
@@ -58,7 +58,7 @@ function world(number = 3) {
   return { clock, group, file, writes, warnings, live }
 }
 
-t.test('while the disk hangs nothing waits behind the one write, and the next one says how things stand then', async (t) => {
+t.test('no writes queue behind a hung disk, and the next write has the latest state', async (t) => {
   const { clock, group, file, writes, live } = world()
   await live(600_000, { everyMs: 1_000, writeMs: Number.POSITIVE_INFINITY })
   t.same([writes.length, group.snapshots, clock.pending], [1, 1, 0])
@@ -77,23 +77,20 @@ t.test('while the disk hangs nothing waits behind the one write, and the next on
   await stopped
 })
 
-t.test(
-  'what is new is kept within a second; in a group that never rests, now and then, the larger the more rarely',
-  async (t) => {
-    const first = world()
-    await first.live(1_000, { everyMs: 500, writeMs: 10 })
-    t.equal(first.writes.length, 1)
-    const counts: number[] = []
-    for (const members of [3, 1_000, 10_000]) {
-      const { writes, live } = world(members)
-      await live(120_000, { everyMs: 500, writeMs: 10 })
-      counts.push(writes.length)
-    }
-    const [small, middle, large] = counts as [number, number, number]
-    t.ok(small <= 24 && small > 15, `${small} writes of 3 members in two minutes`)
-    t.ok(middle < small && large < middle && large <= 9 && large > 4, counts.join())
-  },
-)
+t.test('a change is saved within a second; under constant change, larger groups are saved less often', async (t) => {
+  const first = world()
+  await first.live(1_000, { everyMs: 500, writeMs: 10 })
+  t.equal(first.writes.length, 1)
+  const counts: number[] = []
+  for (const members of [3, 1_000, 10_000]) {
+    const { writes, live } = world(members)
+    await live(120_000, { everyMs: 500, writeMs: 10 })
+    counts.push(writes.length)
+  }
+  const [small, middle, large] = counts as [number, number, number]
+  t.ok(small <= 24 && small > 15, `${small} writes of 3 members in two minutes`)
+  t.ok(middle < small && large < middle && large <= 9 && large > 4, counts.join())
+})
 
 t.test('a suspicion, or a member that is slow for a while, writes nothing', async (t) => {
   const { clock, file, writes } = world()
@@ -110,7 +107,7 @@ t.test('a suspicion, or a member that is slow for a while, writes nothing', asyn
   }
 })
 
-t.test('who stops keeps how things stand at that moment, after the write under way, once', async (t) => {
+t.test('stop saves the current state once, after the pending write', async (t) => {
   const { clock, group, file, writes, live } = world()
   await live(2_000, { everyMs: 1_000, writeMs: Number.POSITIVE_INFINITY })
   t.equal(writes.length, 1)
@@ -128,7 +125,7 @@ t.test('who stops keeps how things stand at that moment, after the write under w
   t.same([writes.length, clock.pending], [2, 0])
 })
 
-t.test('a disk that refuses is said once, and tried again until it takes the members', async (t) => {
+t.test('a failed write is logged once and retried until it succeeds', async (t) => {
   const { clock, file, writes, warnings } = world()
   file.changed()
   for (let time = 0; time < 4; time++) {
@@ -139,12 +136,12 @@ t.test('a disk that refuses is said once, and tried again until it takes the mem
     await turns()
   }
   t.equal(writes.length, 4)
-  t.same(warnings, ['the members could not be kept'])
+  t.same(warnings, ['the member list could not be saved'])
   clock.advance(60_000)
   t.equal(writes.length, 4)
 })
 
-t.test('what was kept is read again', async (t) => {
+t.test('saved members are read back', async (t) => {
   const path = join(t.testdir(), 'members')
   t.equal(await keptMembers(path, silentLogger), undefined)
   const members = [{ id: 'member000001' as NodeId, epoch: 1, incarnation: 2, state: 'dead', address: 'a:1' } as const]

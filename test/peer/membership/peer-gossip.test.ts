@@ -1,4 +1,4 @@
-/** What a manager makes of workers' rows by what raft says of their nodes. */
+/** How a manager treats workers' rows, depending on their node state in the store. */
 import t from 'tap'
 import { loadPeriodMs, managersScope } from '../../../lib/api/worker-rows.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -10,7 +10,7 @@ import { found, node, openHarness } from '../../store/harness.js'
 const [manager, worker] = ['manager00001', 'worker000001']
 
 t.test(
-  'what a node says of itself is known until it goes stale, hidden while the node is down, and refused once it is removed',
+  'a node’s report is visible until it goes stale, hidden while the node is down, and refused once it is removed',
   async (t) => {
     const { store, clock, submit } = await openHarness()
     await submit(found, ...node(worker))
@@ -49,7 +49,7 @@ t.test(
     t.equal(gossip.loadOf(worker), undefined)
     say(1, 1, 0.5)
     t.same(gossip.loadOf(worker), { cpu: 0.5, memoryFreeBytes: 5, lagMs: 2 })
-    // Its meter is dead; its tasks go on changing, and the same statement comes again.
+    // The load meter has stopped: task rows keep changing, but the load row only repeats.
     for (let version = 2; version <= 9; version++) {
       clock.advance(loadPeriodMs / 2)
       sayTask(1, version, version % 2 === 0 ? 'running' : 'starting')
@@ -58,7 +58,7 @@ t.test(
     t.same(
       [...gossip.tasks.rows()].map(({ owner, key }) => [owner, key]),
       [[worker, 'service00001.1.1']],
-      'though it was heard',
+      'although other rows arrived',
     )
     say(1, 10, 0.6)
     t.match(gossip.loadOf(worker), { cpu: 0.6 })
@@ -78,7 +78,7 @@ t.test(
     t.match(
       gossip.loadOf(manager),
       { cpu: Number, certificateEnds: new Date(7), datagrams: false, clockAheadMs: 0 },
-      'and its own, with how it is',
+      'the local load includes health',
     )
     unfollow()
   },

@@ -9,7 +9,7 @@ import { firstRing, type Resident, secret, Town } from '../town.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
 
-/** What a leader at `observer` would conclude of everybody, if their sessions were silent just as long as they are. */
+/** The verdicts that a leader at `observer` would reach, given how long each session has been silent. */
 function verdicts(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<string, number>): ReadonlyMap<string, string> {
   const nowMs = town.clock.now()
   const { changes } = judgeNodes({
@@ -29,10 +29,10 @@ function verdicts(town: Town, observer: Resident, silentSinceMs: ReadonlyMap<str
 }
 
 for (const datagrams of ['on', 'off'] as const) {
-  t.test(`datagrams ${datagrams}: a process that dies is known dead to all within a second, on the word of two`, async (t) => {
+  t.test(`datagrams ${datagrams}: all peers detect a dead process within a second, from two accusers`, async (t) => {
     const town = new Town(t)
     await town.form(12, { datagrams })
-    // Those who watch it have their links by then, and have tried its address.
+    // By then the peers that probe it have links and have tried its address.
     await town.pass(2_500)
     const [dead] = town.residents.slice(-1) as [Resident]
     const atMs = town.clock.now()
@@ -46,7 +46,7 @@ for (const datagrams of ['on', 'off'] as const) {
   })
 
   t.test(
-    `datagrams ${datagrams}: a worker cut off for 4 s is given up by no leader, and one cut off for good is in seconds`,
+    `datagrams ${datagrams}: a worker survives a 4 s partition, and is marked down within seconds of a lasting one`,
     async (t) => {
       const town = new Town(t)
       await town.form(12, { datagrams })
@@ -71,13 +71,13 @@ for (const datagrams of ['on', 'off'] as const) {
       t.notOk(seen.has('down'), 'nothing is moved')
       await town.until(() => town.isOne(), 5_000)
 
-      // Another one: whose machine was seen to answer just now, as the first one's was when it was healed, may be paused, and has longer.
+      // Use another worker. The first one's machine answered recently, so it may be paused and gets more time.
       town.cutOff(lost)
       silent.delete(worker.node)
       silent.set(lost.node, town.clock.now())
       const tookMs = await town.until(() => verdicts(town, leader, silent).get(lost.node) === 'down', 20_000)
       t.ok(tookMs < 15_000, `down after ${tookMs} ms, long before its silence alone would say so`)
-      t.notOk(verdicts(town, lost, new Map()).size > 0, 'and whom it hears over a session it takes for nothing else')
+      t.notOk(verdicts(town, lost, new Map()).size > 0, 'nodes with a live session get no verdict')
     },
   )
 }
@@ -87,7 +87,7 @@ t.test('links grow with the members, not with their square', async (t) => {
   const managers = 3
   for (let number = 0; number < managers; number++) await town.add({ role: 'manager' })
   await town.form(21)
-  await town.pass(4_000) // who came last has displaced others, and probes begin when nobody comes
+  await town.pass(4_000) // the last arrival changes the ring, and probes begin once arrivals stop
   const { residents } = town
   const linked = (one: Resident): number => residents.filter(({ node }) => one.pool.link(node) !== undefined).length
   const links = residents.reduce((sum, one) => sum + linked(one), 0) / 2
@@ -106,16 +106,16 @@ t.test('links grow with the members, not with their square', async (t) => {
   )
 })
 
-t.test('where UDP is blocked peers stay members over their links, each says so once, and metrics tell', async (t) => {
+t.test('where UDP is blocked peers stay members over links, warn once and report it in metrics', async (t) => {
   const town = new Town(t)
   await town.form(6)
   const [alone] = town.residents.slice(-1) as [Resident]
   const isStreamOnly = ({ membership }: Resident): boolean => membership.metrics().skein_swim_stream_only === 1
   town.filtered.add(alone.name)
   await town.until(() => isStreamOnly(alone), 60_000)
-  t.notOk(town.residents.slice(0, -1).some(isStreamOnly), 'it is its own fault, and nobody else’s')
+  t.notOk(town.residents.slice(0, -1).some(isStreamOnly), 'the other peers keep using datagrams')
   for (const { name } of town.residents) town.filtered.add(name)
-  // The last one to notice has nobody left to send any to, and says so all the same.
+  // The last peer to notice has no datagram partner left, but still warns.
   await town.until(() => town.residents.every(isStreamOnly), 120_000)
   await town.pass(60_000)
   for (const one of town.residents) {
@@ -127,11 +127,11 @@ t.test('where UDP is blocked peers stay members over their links, each says so o
   await town.until(() => !town.residents.some(isStreamOnly), 120_000)
   t.ok(
     town.residents.every(({ warnings }) => warnings.length <= 1),
-    'that they pass again is no warning',
+    'recovery logs no warning',
   )
 })
 
-t.test('keys are rotated while a node is away: it is understood when it is back, after one rotation and after two', async (t) => {
+t.test('a node that missed one or two key rotations can still communicate', async (t) => {
   const town = new Town(t)
   await town.form(6)
   const [away] = town.residents.slice(-1) as [Resident]
@@ -151,11 +151,11 @@ t.test('keys are rotated while a node is away: it is understood when it is back,
     await town.until(() => town.isOne(), 30_000)
     await town.pass(3_000)
     const after = rest.map((one) => dropped(one)['unknown-key'] ?? 0)
-    if (isUnderstood) t.same(after, before, 'what it seals with the key before opens everywhere')
+    if (isUnderstood) t.same(after, before, 'all peers accept the previous key')
     else
       t.ok(
         after.some((count, at) => count > (before[at] ?? 0)),
-        'what it seals with forgotten keys is counted and dropped, and its links carry it until it hears of the new ones',
+        'datagrams with retired keys are counted and dropped, and the node uses links until it has the new keys',
       )
     away.keyring = ring
     await town.pass(3_000)
@@ -164,13 +164,13 @@ t.test('keys are rotated while a node is away: it is understood when it is back,
     t.same(
       rest.map((one) => dropped(one)['unknown-key'] ?? 0),
       last,
-      'and then it speaks as all do',
+      'then its datagrams are accepted again',
     )
     t.ok(town.isOne())
   }
 })
 
-t.test('packets of another cluster, of another key and of nobody are counted, dropped, and change nothing', async (t) => {
+t.test('packets with a foreign cluster, key or sender are counted and dropped', async (t) => {
   const town = new Town(t)
   await town.form(4)
   const [first] = town.residents as [Resident]
@@ -201,7 +201,7 @@ t.test('packets of another cluster, of another key and of nobody are counted, dr
   t.ok(town.isOne())
 })
 
-t.test('whom a leader cannot hear itself, and others hear, counts for it as heard just now', async (t) => {
+t.test('a node that only other peers can reach counts as recently seen on the leader', async (t) => {
   const town = new Town(t)
   await town.form(12)
   const [leader, worker] = [town.residents[0], town.residents[6]] as [Resident, Resident]
@@ -213,39 +213,36 @@ t.test('whom a leader cannot hear itself, and others hear, counts for it as hear
   t.ok(agoMs <= 4_000, `heard ${agoMs} ms ago`)
 })
 
-t.test(
-  'where another cluster answers at the address of a member that is gone, each stays its own (alertmanager#2250)',
-  async (t) => {
-    const town = new Town(t)
-    await town.form(4)
-    const others = new Town(t, { beside: town })
-    await others.form(3)
-    const [theirs] = others.residents as [Resident]
-    const moved = await town.add({ address: theirs.pool.address })
-    await town.until(() => town.isOne(), 20_000)
-    await town.crash(moved)
-    await town.pass(45_000)
-    const known = (all: Town): unknown =>
-      all.residents.map(({ membership }) =>
-        membership
-          .members()
-          .map(({ id, state }) => `${id} ${state}`)
-          .sort(),
-      )
-    const [ours, its] = [town.residents.map(({ node }) => `${node} alive`), others.residents.map(({ node }) => `${node} alive`)]
-    t.same(
-      known(town),
-      town.residents.map(() => [...ours, `${moved.node} dead`].sort()),
+t.test('two clusters stay separate when one reuses the address of the other’s former member (alertmanager#2250)', async (t) => {
+  const town = new Town(t)
+  await town.form(4)
+  const others = new Town(t, { beside: town })
+  await others.form(3)
+  const [theirs] = others.residents as [Resident]
+  const moved = await town.add({ address: theirs.pool.address })
+  await town.until(() => town.isOne(), 20_000)
+  await town.crash(moved)
+  await town.pass(45_000)
+  const known = (all: Town): unknown =>
+    all.residents.map(({ membership }) =>
+      membership
+        .members()
+        .map(({ id, state }) => `${id} ${state}`)
+        .sort(),
     )
-    t.same(
-      known(others),
-      others.residents.map(() => its.toSorted()),
-    )
-    t.ok((theirs.lane?.counters.dropped['other-cluster'] ?? 0) > 0, 'what is sent there is counted and dropped')
-  },
-)
+  const [ours, its] = [town.residents.map(({ node }) => `${node} alive`), others.residents.map(({ node }) => `${node} alive`)]
+  t.same(
+    known(town),
+    town.residents.map(() => [...ours, `${moved.node} dead`].sort()),
+  )
+  t.same(
+    known(others),
+    others.residents.map(() => its.toSorted()),
+  )
+  t.ok((theirs.lane?.counters.dropped['other-cluster'] ?? 0) > 0, 'what is sent there is counted and dropped')
+})
 
-t.test('a peer that comes back finds the others by what it kept, and still knows who had failed', async (t) => {
+t.test('a restarted peer finds the others from its member file, and remembers failed members', async (t) => {
   const dir = t.testdir()
   const file = join(dir, 'members')
   const town = new Town(t)
@@ -256,18 +253,18 @@ t.test('a peer that comes back finds the others by what it kept, and still knows
   await town.crash(dead)
   await town.until(() => sleeper.membership.member(dead.node)?.state === 'failed', 5_000)
   await town.pass(1_500)
-  // The disk has a time of its own, which is not the town's.
+  // Disk writes take real time, not virtual time.
   await eventually('the members are kept', async () => existsSync(file))
-  await town.crash(sleeper) // no farewell: what counts is what was kept before
+  await town.crash(sleeper) // no clean stop, so only earlier writes count
   await town.until(() => town.residents.every(({ membership }) => membership.member(sleeper.node)?.state === 'failed'), 5_000)
-  // Nobody it could ask at start: the first manager, by whom it joined, is gone.
+  // The manager through which the peer joined is gone, so only the file can help.
   await town.crash(town.residents[0] as Resident)
   const back = await town.add({ file, node: sleeper.node, epoch: 2, name: 'again' })
   t.equal(back.membership.member(dead.node)?.state, 'failed')
   await town.until(() => town.isOne(), 10_000)
   t.ok(town.residents.length === 4 && town.residents.every(({ membership }) => membership.member(dead.node)?.state === 'failed'))
 
-  t.test('a file that cannot be read is said, and the peer starts without it', async (t) => {
+  t.test('an unreadable member file is logged, and the peer starts without it', async (t) => {
     await writeFile(file, (await readFile(file)).subarray(0, 20))
     const other = await town.add({ file, name: 'other' })
     t.equal(other.warnings.length, 1)
@@ -275,7 +272,7 @@ t.test('a peer that comes back finds the others by what it kept, and still knows
   })
 })
 
-t.test('who is removed from the cluster is no member, whatever it says, and others who have not heard of it', async (t) => {
+t.test('a removed node stays out, despite messages from itself or from uninformed peers', async (t) => {
   const town = new Town(t)
   await town.form(7)
   const [removed] = town.residents.slice(-1) as [Resident]
@@ -291,7 +288,7 @@ t.test('who is removed from the cluster is no member, whatever it says, and othe
     })
   tell(told)
   await town.pass(10_000)
-  for (const { membership } of untold) t.equal(membership.member(removed.node)?.state, 'alive', 'they still speak for it')
+  for (const { membership } of untold) t.equal(membership.member(removed.node)?.state, 'alive', 'uninformed peers keep it')
   for (const { name } of untold) refusing.add(name)
   tell(untold)
   await town.pass(10_000)
@@ -319,7 +316,7 @@ for (const datagrams of ['on', 'off'] as const) {
     const bytes = (): number => Number(hidden.membership.metrics().skein_swim_sent_bytes_total)
     const before = bytes()
     await town.pass(60_000)
-    t.same(seen, [], 'and then it is in peace')
+    t.same(seen, [], 'no further suspicion')
     t.ok((bytes() - before) / 60 < 600, `${Math.round((bytes() - before) / 60)} bytes a second`)
     t.ok(town.isOne())
   })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { StateTimes } from '../../../lib/peer/membership/state-times.js'
 
-t.test('a state has lasted since it was first seen, and another one begins anew', async (t) => {
+t.test('a state is timed from its first observation, and a change restarts the time', async (t) => {
   const times = new StateTimes<string>(() => true)
   t.equal(times.sinceMs('a', 'alive', 10), 10)
   t.equal(times.sinceMs('a', 'alive', 20), 10)
@@ -11,7 +11,7 @@ t.test('a state has lasted since it was first seen, and another one begins anew'
   t.equal(times.sinceMs('a', 'alive', 50), 50)
 })
 
-t.test('of all the nodes that ever came and went hardly more are remembered than there are', async (t) => {
+t.test('under churn, the entries stay proportional to the current members', async (t) => {
   const known: string[] = []
   const times = new StateTimes<string>((id) => known.includes(id))
   for (let come = 0; come < 5_000; come++) {
@@ -20,5 +20,5 @@ t.test('of all the nodes that ever came and went hardly more are remembered than
     times.sinceMs(`node${come}`, 'alive', come)
     if (times.size > 201) t.fail(`${times.size} remembered`)
   }
-  for (const id of known) t.equal(times.sinceMs(id, 'alive', 9_999), Number(id.slice(4)), 'who is there keeps its time')
+  for (const id of known) t.equal(times.sinceMs(id, 'alive', 9_999), Number(id.slice(4)), 'live members keep their time')
 })

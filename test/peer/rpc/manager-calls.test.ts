@@ -37,14 +37,14 @@ function world() {
 }
 const never = new AbortController().signal
 
-t.test('lines are asked for at once over a link there is', async (t) => {
+t.test('logs are requested at once over an existing link', async (t) => {
   const { up, read, clock } = world()
   up('w')
   t.same(await read(never), [line])
   t.equal(clock.pending, 0)
 })
 
-t.test('the link of a worker that follows a new leader is waited for, not for ever, and leaves nothing behind', async (t) => {
+t.test('a log request waits a bounded time for a worker’s link, and cleans up', async (t) => {
   const { up, read, clock, observers } = world()
   const reading = read(never)
   await new Promise(setImmediate)

@@ -11,11 +11,11 @@ import { ManualClock } from '../../../lib/testing/manual-clock.js'
 const hello = {} as SessionHello
 const managers: readonly ManagerAddress[] = ['ma', 'mb', 'mc'].map((node) => ({ node, address: `${node}:1` }))
 
-/** A worker's finder, or a manager's, over a pool in which links come up as soon as they are wished, and go down by `lose`. */
+/** A `SessionFinder` over a fake pool. Links come up as soon as they are requested, and go down through `lose`. */
 function worker(node: string, known = managers, clock = new ManualClock(), manager?: ReturnType<SessionFinderWorld['manager']>) {
   const kept = new Map<string, Set<string>>()
   const dead = new Set<string>()
-  /** Whose links are replaced while they are asked next. */
+  /** Managers whose link is replaced during the next call. */
   const replaced = new Set<string>()
   const observers = new Set<(event: LinkEvent) => void>()
   const asked: string[] = []
@@ -64,7 +64,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
     },
   })
   const never = new AbortController().signal
-  /** Lets the wait pass that keeps workers apart, and opens. */
+  /** Skips the reconnect jitter and opens a session. */
   const open = async (): Promise<{ found: FoundSession; manager: string }> => {
     const finding = finder.connect(never)
     clock.advance(100)
@@ -77,10 +77,10 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
     clock,
     dials,
     asked,
-    /** What went ahead of everything else. */
+    /** Calls sent on the priority channel. */
     ahead,
     streams,
-    /** Whose links were said to be stuck. */
+    /** Managers whose links were reported as stuck. */
     doubted,
     observers,
     kept,
@@ -100,13 +100,13 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
     answer: () => {
       silent = false
     },
-    /** Whom it keeps a link to, and for what. */
+    /** The held links and their users. */
     links: () => Object.fromEntries([...kept].map(([to, users]) => [to, [...users].sort().join()])),
     finder,
   }
 }
 
-t.test('a worker holds its session and one link more: to the leader, or to the next in line', async (t) => {
+t.test('a worker holds its session link and a standby link to the leader or the next manager', async (t) => {
   for (let at = 0; at < 20; at++) {
     const { open, links } = worker(`worker${at}`)
     const { manager } = await open()
@@ -117,7 +117,7 @@ t.test('a worker holds its session and one link more: to the leader, or to the n
   }
 })
 
-t.test('workers spread over the managers, and one manager less moves only its own', async (t) => {
+t.test('workers spread over the managers, and losing a manager moves only its workers', async (t) => {
   const sessions = new Map<string, number>()
   for (let at = 0; at < 300; at++) {
     const all = await worker(`worker${at}`).open()
@@ -128,7 +128,7 @@ t.test('workers spread over the managers, and one manager less moves only its ow
   for (const count of sessions.values()) t.ok(count > 70 && count < 130, String(count))
 })
 
-t.test('heartbeats, and nothing else, go ahead of what waits on the link', async (t) => {
+t.test('only heartbeats use the priority channel', async (t) => {
   const { open, ahead } = worker('worker1')
   const { found, manager } = await open()
   await found.api.report('worker1', 's', [])
@@ -136,7 +136,7 @@ t.test('heartbeats, and nothing else, go ahead of what waits on the link', async
   t.same(ahead, [`${manager} session.beat`])
 })
 
-t.test('whose manager is lost goes on over the link it has, without a dial, and then holds another', async (t) => {
+t.test('a worker that loses its manager fails over without dialling, then opens a new standby link', async (t) => {
   for (let at = 0; at < 20; at++) {
     const { open, links, lose, leads, dials } = worker(`worker${at}`)
     const { found, manager } = await open()
@@ -165,7 +165,7 @@ t.test('a new leader moves no session: only the second link follows it', async (
   t.same(links(), { [manager]: 'session', [other]: 'standby' })
 })
 
-t.test('a manager that keeps its link and does not answer is passed over; the link to the next may be as stuck', async (t) => {
+t.test('an unresponsive manager is skipped, and the link to the next one is checked', async (t) => {
   const { open, hang, answer, finder, clock, doubted } = worker('worker2')
   const { found, manager } = await open()
   t.same(doubted, [])
@@ -215,7 +215,7 @@ t.test('a session that is over leaves no listener and no timer behind', async (t
   t.equal(clock.pending, 0)
 })
 
-/** Lets what was promised happen. */
+/** Lets pending promises settle. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 async function pass(clock: ManualClock, ms: number): Promise<void> {
@@ -225,7 +225,7 @@ async function pass(clock: ManualClock, ms: number): Promise<void> {
   }
 }
 
-t.test('a worker goes home once its manager is back, over a link that stands, and its session stands meanwhile', async (t) => {
+t.test('a worker returns to its home manager over a stable link, keeping its session', async (t) => {
   const { open, lose, back, links, leads, asked, streams, clock, finder } = worker('worker1')
   const { manager: home } = await open()
   const away = Object.keys(links()).find((each) => each !== home) as string
@@ -265,7 +265,7 @@ t.test('after managers restarted one by one workers are even again within two mi
   const clock = new ManualClock()
   const workers = Array.from({ length: count }, (_, at) => worker(`worker${at}`, managers, clock))
   const finds = new Map<number, FoundSession>()
-  /** As their agents do: whoever is refused asks again. */
+  /** Retries after a refusal, as an agent does. */
   const connect = async (which: readonly number[]): Promise<void> => {
     const finding = which.map(async (at) => {
       const found = await (workers[at] as ReturnType<typeof worker>).finder.connect(new AbortController().signal)
@@ -317,7 +317,7 @@ t.test('after managers restarted one by one workers are even again within two mi
   )
 })
 
-t.test('an answer that comes after its link was lost, or after the end, begins nothing', async (t) => {
+t.test('an answer that arrives after a lost link or a stop starts no timers', async (t) => {
   const { finder, clock, lose, asked } = worker('worker1')
   const over = new AbortController()
   const finding = finder.connect(over.signal)
@@ -340,7 +340,7 @@ t.test('an answer that comes after its link was lost, or after the end, begins n
   t.equal(other.clock.pending, 0)
 })
 
-/** Manager `mc`, which follows `ma`; its links to the others stand as in any mesh. */
+/** Manager `mc`, which follows `ma` and is linked to all other managers. */
 function follower() {
   let leader: string | undefined = 'ma'
   const observers = new Set<() => void>()
@@ -361,7 +361,7 @@ function follower() {
   for (const { node } of managers) if (node !== 'mc') self.kept.set(node, new Set(['mesh']))
   return {
     ...self,
-    /** What its own raft knows from now on. */
+    /** Sets the leader that the manager's Raft knows. */
     knows: (next: string | undefined) => {
       leader = next
       for (const observer of [...observers]) observer()
@@ -369,47 +369,44 @@ function follower() {
   }
 }
 
-t.test(
-  'a manager cut from the leader alone has its session through another one, and in time through the leader again',
-  async (t) => {
-    const { open, knows, lose, back, clock, finder, links, asked } = follower()
-    const direct = await open()
-    t.equal(direct.manager, 'ma')
-    lose('ma')
-    knows(undefined)
-    t.equal(direct.found.closed.aborted, true)
-    const { found, manager } = await open()
-    t.equal(manager, 'mb')
-    t.equal(finder.isAway, true)
+t.test('a manager cut off from only the leader routes its session through another manager, and later returns', async (t) => {
+  const { open, knows, lose, back, clock, finder, links, asked } = follower()
+  const direct = await open()
+  t.equal(direct.manager, 'ma')
+  lose('ma')
+  knows(undefined)
+  t.equal(direct.found.closed.aborted, true)
+  const { found, manager } = await open()
+  t.equal(manager, 'mb')
+  t.equal(finder.isAway, true)
 
-    for (let flap = 0; flap < 5; flap++) {
-      back('ma')
-      knows('ma')
-      await pass(clock, settleMs / 2)
-      lose('ma')
-      knows(undefined)
-      await pass(clock, settleMs / 2)
-    }
-    t.equal(found.closed.aborted, false, 'a leader that comes and goes moves nothing')
-    t.equal(finder.moves, 0)
-
+  for (let flap = 0; flap < 5; flap++) {
     back('ma')
     knows('ma')
-    await pass(clock, settleMs + spreadMs + 20_000)
-    await found.api.beat('mc', 's')
-    t.equal(asked.at(-1), 'ma session.beat')
-    t.equal(found.closed.aborted, false, 'the same session')
-    t.equal(finder.isAway, false)
+    await pass(clock, settleMs / 2)
+    lose('ma')
     knows(undefined)
-    t.equal(found.closed.aborted, true, 'and now it ends with the leader')
-    await open()
-    t.match(links(), { ma: 'mesh', mb: 'mesh,session' }, 'no more is held than is used')
-    knows('mc')
-    t.equal(clock.pending, 0)
-  },
-)
+    await pass(clock, settleMs / 2)
+  }
+  t.equal(found.closed.aborted, false, 'a leader that comes and goes moves nothing')
+  t.equal(finder.moves, 0)
 
-t.test('a manager that reaches nobody, or nobody who knows a leader, has no session', async (t) => {
+  back('ma')
+  knows('ma')
+  await pass(clock, settleMs + spreadMs + 20_000)
+  await found.api.beat('mc', 's')
+  t.equal(asked.at(-1), 'ma session.beat')
+  t.equal(found.closed.aborted, false, 'the same session')
+  t.equal(finder.isAway, false)
+  knows(undefined)
+  t.equal(found.closed.aborted, true, 'and now it ends with the leader')
+  await open()
+  t.match(links(), { ma: 'mesh', mb: 'mesh,session' }, 'no more is held than is used')
+  knows('mc')
+  t.equal(clock.pending, 0)
+})
+
+t.test('a manager has no session if no reachable manager knows a leader', async (t) => {
   const { open, knows, lose, leads, asked } = follower()
   knows(undefined)
   leads(undefined)
@@ -421,7 +418,7 @@ t.test('a manager that reaches nobody, or nobody who knows a leader, has no sess
   t.equal(asked.length, before)
 })
 
-t.test('a manager that hears of a leader while it asks another one goes to the leader at once', async (t) => {
+t.test('a manager that learns of a leader while asking another manager switches at once', async (t) => {
   const { finder, knows, hang, open, answer } = follower()
   knows(undefined)
   const found = await finder.connect(new AbortController().signal)
@@ -433,7 +430,7 @@ t.test('a manager that hears of a leader while it asks another one goes to the l
   t.equal((await open()).manager, 'ma')
 })
 
-t.test('a link that was held ready to who is no manager any more is replaced by one to who is', async (t) => {
+t.test('a standby link to a demoted manager is replaced', async (t) => {
   const known = [...managers]
   const { open, links, finder, clock } = worker('worker1', known)
   const { manager } = await open()
@@ -448,7 +445,7 @@ t.test('a link that was held ready to who is no manager any more is replaced by 
   t.same(links(), { [manager]: 'session', [third]: 'standby' })
 })
 
-t.test('a manager that we refuse ends nothing; one that refuses us ends it all', async (t) => {
+t.test('refusing a manager is not fatal, but being refused by one is', async (t) => {
   const { open, observers } = worker('worker1')
   const removed = (node: string, met: string): void => {
     const error = new SkeinError('ERR_SKEIN_REMOVED', `${node} was removed`, { node })

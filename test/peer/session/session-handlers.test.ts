@@ -14,7 +14,7 @@ const hello = {
 const assignments: Assignments = { type: 'complete', appliesTo: 0, resultsIn: 1, set: [], remove: [] }
 const notLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'not I', { leader: undefined })
 
-/** Two managers, of which `leader` leads as far as both know, and what the leader's dispatcher was asked. */
+/** Two managers that agree on `leader`, with a record of the calls to its dispatcher. */
 function managers() {
   const asked: string[] = []
   const ahead: string[] = []
@@ -95,25 +95,25 @@ function managers() {
   return {
     world,
     asked,
-    /** Calls that went ahead of others. */
+    /** Calls sent on the priority channel. */
     ahead,
     say,
-    /** Beats that are passed on wait for others: their time passes. */
+    /** Advances the clock past the batching delay of forwarded heartbeats. */
     tell: async (to: string, method: string, params: unknown) => {
       const answer = say(to, method, params) as Promise<unknown>
       answer.catch(() => undefined) // it is awaited a moment later
       clock.advance(100)
       return await answer
     },
-    /** How long ago each beat was heard, as the leader's dispatcher was told. */
+    /** The age of each heartbeat, as reported to the leader's dispatcher. */
     agesMs,
     clock,
-    /** The links end. */
+    /** Stops the link pool. */
     end: () => ended.resolve(undefined),
   }
 }
 
-t.test('a manager that does not lead passes a session on under the name its link proves, and says who leads', async (t) => {
+t.test('a follower forwards a session under the link’s authenticated id, and names the leader', async (t) => {
   const { asked, ahead, say, tell } = managers()
   t.match(await tell('mb', 'session.open', hello), { session: 's1', leader: 'ma' })
   await t.rejects(tell('mb', 'session.beat', { session: 's1', node: 'another00001' }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
@@ -135,12 +135,12 @@ t.test('a manager that does not lead passes a session on under the name its link
   t.same(ahead, ['relay.beats'], 'no large report of another worker keeps a heartbeat waiting')
 })
 
-t.test('the leader itself answers, and needs to name nobody', async (t) => {
+t.test('the leader answers directly, without naming a leader', async (t) => {
   const { tell } = managers()
   t.notOk(Object.hasOwn((await tell('ma', 'session.open', hello)) as object, 'leader'))
 })
 
-t.test('two managers that take each other for the leader refuse, and do not play ball', async (t) => {
+t.test('two managers that take each other for the leader refuse instead of looping', async (t) => {
   const { world, asked, tell } = managers()
   world.leader = undefined
   world.thinks.set('ma', 'mb').set('mb', 'ma')
@@ -148,7 +148,7 @@ t.test('two managers that take each other for the leader refuse, and do not play
   t.same(asked, [])
 })
 
-t.test('a leader lost on the way is told as a leader that is gone; any other refusal as it is', async (t) => {
+t.test('an unreachable leader is reported as gone, and other errors pass unchanged', async (t) => {
   const { world, say, tell } = managers()
   for (const code of ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_STOPPED'] as const) {
     world.fails = code
@@ -164,7 +164,7 @@ t.test('a leader lost on the way is told as a leader that is gone; any other ref
   t.throws(() => say('ma', 'session.assignments', {}), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('beats of a tenth of a second are passed on together, each with its age, and answered each by itself', async (t) => {
+t.test('heartbeats within 100 ms are forwarded in one batch, each with its own age and answer', async (t) => {
   const { asked, ahead, agesMs, clock, say } = managers()
   const beat = (worker: string, session = 's1'): Promise<unknown> => {
     const answer = say('mb', 'session.beat', { session }, worker) as Promise<unknown>
@@ -190,7 +190,7 @@ t.test('beats of a tenth of a second are passed on together, each with its age, 
   t.equal(ahead.length, 2)
 })
 
-t.test('a thousand beats do not wait for the tenth of a second to be over', async (t) => {
+t.test('a full batch of 1,000 heartbeats is sent at once', async (t) => {
   const { ahead, clock, say } = managers()
   const beats = Array.from(
     { length: 1_000 },

@@ -20,7 +20,7 @@ function cluster(left: readonly string[], voters: readonly string[] | undefined,
   return { world: { membership, voters: () => voters, managers: () => managers }, leave }
 }
 
-t.test('nothing can be recorded once half of the voters have said goodbye, or as far as a worker knows all managers', (t) => {
+t.test('a cluster is deserted once half of the voters have left, or, for a worker, all managers', (t) => {
   const rows: [left: string[], voters: string[] | undefined, managers: string[] | undefined, is: boolean][] = [
     [[], ['a', 'b', 'c'], undefined, false],
     [['a'], ['a', 'b', 'c'], undefined, false],
@@ -38,7 +38,7 @@ t.test('nothing can be recorded once half of the voters have said goodbye, or as
   t.end()
 })
 
-t.test('it is told when the last one that mattered leaves, and at once where that was before', (t) => {
+t.test('the callback runs when the quorum is lost, or at once if it already was', (t) => {
   let told = 0
   const { world, leave } = cluster(['a'], ['a', 'b', 'c'])
   const undo = whenDeserted(world, () => told++)

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { drainNode } from '../../../lib/peer/stopping/drain-node.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-/** @param fails how often the word that it is drained cannot be kept */
+/** @param fails how often saving the drain marker fails */
 async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isAnswerLost = false } = {}) {
   const clock = new ManualClock({ wallStartMs: 0 })
   const goneMs = 2_000
@@ -37,8 +37,8 @@ async function drain(fails: number, { before = 'active', timeoutMs = 10_000, isA
   return { atMs: clock.now(), did }
 }
 
-t.test('a node that stops waits for its tasks to be elsewhere, also when its disk takes nothing', async (t) => {
-  t.same(await drain(1), { atMs: 2_000, did: ['drain', 'keep'] }, 'said again at the end')
+t.test('a stopping node waits for its tasks to move, even if its disk is full', async (t) => {
+  t.same(await drain(1), { atMs: 2_000, did: ['drain', 'keep'] }, 'the marker is retried at the end')
   t.same(await drain(2), { atMs: 2_000, did: ['drain'] })
   t.same(
     await drain(0, { timeoutMs: 7_200_000 }),
@@ -47,12 +47,12 @@ t.test('a node that stops waits for its tasks to be elsewhere, also when its dis
   )
 })
 
-t.test('that it is for the stop is kept before it is drained: it may be killed then, or the answer be lost', async (t) => {
+t.test('the drain marker is saved before the drain, in case of a kill or a lost answer', async (t) => {
   t.same(await drain(0), { atMs: 2_000, did: ['keep', 'drain'] })
   t.same(await drain(0, { isAnswerLost: true }), { atMs: 0, did: ['keep', 'drain'] })
 })
 
-t.test('a node that is drained already is left as it is: the start still knows whether that was for a stop', async (t) => {
+t.test('an already drained node keeps its availability and its marker', async (t) => {
   t.same(await drain(0, { before: 'drain' }), { atMs: 2_000, did: [] })
   t.same(await drain(0, { before: 'pause' }), { atMs: 2_000, did: ['drain'] })
 })

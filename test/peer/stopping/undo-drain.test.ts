@@ -6,7 +6,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { Undraining } from '../../../lib/peer/stopping/undo-drain.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-/** A drained node whose managers fail so many calls, and then its disk so many writes. */
+/** A drained node with a given number of failing manager calls, followed by failing disk writes. */
 function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
   const clock = new ManualClock()
   const did: string[] = []
@@ -30,7 +30,7 @@ function drained({ failures = 0, diskFailures = 0, refusedAs = '' } = {}) {
   return { undraining, did, clock, pass }
 }
 
-t.test('what only an operator may take back is left to him; a certificate that is not in time is waited for', async (t) => {
+t.test('an operator’s drain is left alone, but a refusal for an invalid certificate is retried', async (t) => {
   const operators = drained({ refusedAs: 'worker' })
   await operators.undraining.start()
   t.same(operators.did, ['done'])
@@ -42,7 +42,7 @@ t.test('what only an operator may take back is left to him; a certificate that i
   await early.undraining.stop()
 })
 
-t.test('it is tried again until it has worked, and no longer than the peer runs', async (t) => {
+t.test('activation is retried until it succeeds or the peer stops', async (t) => {
   const { undraining, did, clock, pass } = drained({ failures: 3 })
   await undraining.start()
   await pass(5_000)
