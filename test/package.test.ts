@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { documents } from './documents.js'
 
 /** The tests run the compiled modules one by one; this one looks at what is published: bundles of them. */
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -37,7 +38,7 @@ t.test('the type declarations reference no file outside the package', async (t) 
 })
 
 t.test('the package includes the files that its README and docs link to', async (t) => {
-  const pages = ['README.md', ...readdirSync(join(root, 'docs')).map((name) => join('docs', name))]
+  const pages = documents.filter((path) => path === 'README.md' || path.startsWith('docs/'))
   for (const page of pages) {
     for (const [, target] of readFileSync(join(root, page), 'utf8').matchAll(/\]\(([^)#:\s]+)(?:#[^)]*)?\)/g)) {
       const path = join(page, '..', target as string)
@@ -69,8 +70,8 @@ t.test('the program of the package says its version', async (t) => {
   t.equal(stdout.trim(), version)
 })
 
-t.test('an app is one file after the command of operations.md, and runs', { timeout: 60_000 }, async (t) => {
-  const page = readFileSync(join(root, 'docs', 'operations.md'), 'utf8')
+t.test('an app is one file after the command of tuning.md, and runs', { timeout: 60_000 }, async (t) => {
+  const page = readFileSync(join(root, 'docs', 'tuning.md'), 'utf8')
   const command = /^\$ npx (esbuild app\.mjs .*)$/m.exec(page)?.[1]
   t.ok(command !== undefined)
   const dir = t.testdir({ 'app.mjs': readFileSync(join(root, 'examples', 'embed', 'ten-lines.mjs'), 'utf8') })

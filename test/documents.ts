@@ -1,0 +1,20 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+export const root = fileURLToPath(new URL('../..', import.meta.url))
+
+/** Paths from the root. A new page at the root or under docs/ is checked without being listed anywhere. */
+export const documents = [
+  ...readdirSync(root),
+  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map((name) => `docs/${name}`),
+  'bench/RESULTS.md',
+].filter((path) => path.endsWith('.md'))
+
+export function read(path: string): string {
+  return readFileSync(join(root, path), 'utf8')
+}
+
+export function page(name: string): string {
+  return read(`docs/${name}.md`)
+}

@@ -1,0 +1,120 @@
+/** Compares the prose of the documents with names and limits in the code. */
+import { existsSync } from 'node:fs'
+import type { Command } from 'commander'
+import t from 'tap'
+import { exitCodes } from '../lib/cli/index.js'
+import { buildProgram } from '../lib/cli/program.js'
+import {
+  knownDeployKeys,
+  knownLimitKeys,
+  knownNetworkKeys,
+  knownNetworkUseKeys,
+  knownPayloadUseKeys,
+  knownReservationKeys,
+  knownServiceKeys,
+  knownTopLevelKeys,
+} from '../lib/compose/keys.js'
+import { sessionlessMs } from '../lib/dispatcher/node-verdicts.js'
+import { createPeer } from '../lib/index.js'
+import { defaultClusterSettings } from '../lib/model/cluster.js'
+import { networksMax, networksOfClusterMax } from '../lib/model/network.js'
+import { payloadBytesMax } from '../lib/model/payload.js'
+import { replicasMax } from '../lib/model/resolve-service.js'
+import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
+import type { RaftRunnerMetrics } from '../lib/raft/index.js'
+import { keyBytesMax, valueBytesMax } from '../lib/store/apply-kv.js'
+import { commandBytesMax } from '../lib/store/command-codec.js'
+import { fakeWorld } from './cli/fake-world.js'
+import { documents, page, read, root } from './documents.js'
+
+t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
+  const rows = [...page('metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
+  const peer = await createPeer()
+  t.teardown(() => peer.stop())
+  const names = rows.map(([, one, other]) => other ?? one)
+  t.same(names.sort(), Object.keys(peer.metrics()).sort())
+  const raftNames = rows.filter(([, , other]) => other !== undefined).map(([, one]) => one as string)
+  const renamed = raftMetricsOf(Object.fromEntries(raftNames.map((name) => [name, 0])) as unknown as RaftRunnerMetrics)
+  const withoutTotal = (name: string) => name.replace(/_total$/, '')
+  t.same(
+    Object.keys(renamed).map(withoutTotal),
+    rows.flatMap(([, , other]) => (other === undefined ? [] : [withoutTotal(other)])),
+    'the names of a line belong together',
+  )
+})
+
+t.test('cli.md has every command that exists and no other, and the exit codes as they are', async (t) => {
+  const names = (command: Command, before: string): string[] => {
+    const own = command.commands.filter((each) => each.name() !== 'help')
+    return own.length === 0 ? [before] : own.flatMap((each) => names(each, `${before} ${each.name()}`))
+  }
+  const there = names(
+    buildProgram(fakeWorld(), () => undefined),
+    'skein',
+  )
+  const documented = [...page('cli').matchAll(/^\| `(skein(?: [a-z]+)+)/gm)].map(([, command]) => command as string)
+  t.strictSame(documented.sort(), there.sort())
+  const codes = [...page('cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
+  t.strictSame(codes, Object.values(exitCodes))
+})
+
+t.test('stack-files.md names every key that is reported and no other', async (t) => {
+  const rows = [
+    ...page('stack-files').matchAll(
+      /^\| (?:top level|a service|a service, with what to use instead|`networks` at the top level|`networks` of a service|`secrets` and `configs` of a service|`deploy[a-z.]*`) \| (.+) \|$/gm,
+    ),
+  ]
+  const documented = rows.map(([, keys]) => [...(keys as string).matchAll(/`([a-z0-9_]+)`/g)].map(([, key]) => key as string))
+  t.equal(documented.length, 9)
+  const [topLevel, service, remedied, ...rest] = documented
+  t.strictSame(topLevel?.sort(), Object.keys(knownTopLevelKeys).sort())
+  t.strictSame([...(service ?? []), ...(remedied ?? [])].sort(), Object.keys(knownServiceKeys).sort())
+  for (const [at, keys] of [
+    knownNetworkKeys,
+    knownNetworkUseKeys,
+    knownPayloadUseKeys,
+    knownDeployKeys,
+    knownLimitKeys,
+    knownReservationKeys,
+  ].entries()) {
+    t.strictSame(rest[at]?.sort(), Object.keys(keys).sort())
+  }
+})
+
+t.test('limits.md gives the bounds that hold', async (t) => {
+  const bound = (what: string): string | undefined =>
+    page('limits')
+      .split('\n')
+      .find((line) => line.startsWith(`| ${what}`))
+      ?.split('|')[2]
+      ?.trim()
+  const { heartbeatMs, graceFactor, pauseToleranceMs, taskHistory } = defaultClusterSettings
+  t.equal(bound('replicas of a service'), replicasMax.toLocaleString('en'))
+  t.equal(bound('a key'), `${keyBytesMax} bytes`)
+  t.equal(bound('a value'), `${valueBytesMax / 2 ** 20} MiB`)
+  const { secret, config } = payloadBytesMax
+  t.equal(bound('a secret, a config'), `${secret / 2 ** 10} KiB, ${(config / 2 ** 10).toLocaleString('en')} KiB`)
+  t.equal(bound('networks of a cluster'), `${networksOfClusterMax.toLocaleString('en')}, ${networksMax}`)
+  t.equal(bound('one write'), `${commandBytesMax / 2 ** 20} MiB`)
+  t.equal(bound('ended tasks'), String(taskHistory))
+  const silences = `degraded after ${(heartbeatMs * graceFactor) / 1_000} s of silence, down after ${pauseToleranceMs / 1_000} s`
+  t.equal(bound("a worker's heartbeat"), `every ${heartbeatMs / 1_000} s; ${silences}`)
+  t.equal(bound('a worker that reaches members'), `degraded, then down after ${sessionlessMs / 60_000} min`)
+})
+
+t.test('every source file that the design documents name exists', async (t) => {
+  const text = documents
+    .filter((path) => /^(ARCHITECTURE|docs\/decisions|docs\/internals)/.test(path))
+    .map(read)
+    .join('\n')
+  const named = [...text.matchAll(/`([a-z-]+(?:\/[a-z-]+)+)`/g)].map(([, path]) => path as string)
+  t.ok(named.length > 10)
+  for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
+})
+
+t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) => {
+  for (const [path, wordsMax] of Object.entries({ 'README.md': 900, 'ARCHITECTURE.md': 1_500 })) {
+    const words = read(path).trim().split(/\s+/).length
+    t.ok(words <= wordsMax, `${path} has ${words} words; the limit is ${wordsMax}`)
+  }
+})
