@@ -1,7 +1,7 @@
 /**
  * skein: Node processes form a cluster, replicate what should run, and keep it running.
  *
- * The public API; nothing else is public but the subpaths of package.json. Importing starts nothing.
+ * This file and the subpaths in package.json are the whole public API. Importing has no side effects.
  * @module
  */
 export type {

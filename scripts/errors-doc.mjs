@@ -13,7 +13,7 @@ const rows = [...source.matchAll(/\/\*\* ((?:(?!\*\/)[\s\S])*?) ?\*\/\s+(ERR_SKE
 )
 const page = `# Errors
 
-One class, \`SkeinError\`: match on \`code\` with \`isSkeinError(error, code)\`; \`detail\` holds what the code says here. Made from \`lib/base/errors.ts\` by \`scripts/errors-doc.mjs\`.
+One class, \`SkeinError\`: match on \`code\` with \`isSkeinError(error, code)\`; \`detail\` has the fields listed here. Generated from \`lib/base/errors.ts\` by \`scripts/errors-doc.mjs\`.
 
 | code | what it means | detail |
 | --- | --- | --- |

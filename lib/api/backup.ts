@@ -5,10 +5,10 @@ import { refuseUnknown } from './call-options.js'
 import type { ControlCaller } from './control.js'
 import type { BackupOptions } from './types.js'
 
-/** Managers that may stop or be lost one after the other before the first byte: a rolling upgrade must not cost the backup of a night. */
+/** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
 
-/** `Cluster.backup` over anything that can carry verbs. The key is made here: the manager that seals is not told the passphrase. */
+/** Implements `Cluster.backup`. The key is derived here, so the manager never sees the passphrase. */
 export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
   refuseUnknown('backup', o, ['passphrase', 'signal'] satisfies (keyof BackupOptions)[])
   const { passphrase, signal } = o
@@ -22,12 +22,12 @@ export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGen
       }
       break
     } catch (error) {
-      // Another manager's backup is another file: what has begun cannot go on with it.
+      // Each manager produces a different file, so a partial backup cannot be resumed elsewhere.
       const mayGoOn = !isBegun && tries < triesMax && isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
       if (!mayGoOn) throw isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? ofOlderRelease(error) : error
     }
   }
-  // A stream that was aborted ends as if it were whole.
+  // An aborted stream ends without an error and would look complete.
   if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
 }
 

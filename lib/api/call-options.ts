@@ -1,4 +1,4 @@
-/** Options of public calls, checked in the caller's own process: a misspelt one would be ignored, and nobody would know. */
+/** Validates the options of public calls in the caller's process. A misspelt option would otherwise be silently ignored. */
 import { nanoid } from 'nanoid'
 import { SkeinError } from '../base/errors.js'
 import { nearest } from '../model/validate.js'
@@ -6,19 +6,18 @@ import { deadlineMsMax, requestIdCharsMax } from './call-limits.js'
 import type { CallHead } from './control.js'
 import type { Call } from './types.js'
 
-/** Milliseconds a call may take unless it says otherwise. */
 const defaultDeadlineMs = 10_000
-/** Every call takes these, also one that has no use for them: programs share one object between calls. */
+/** Every call accepts these options even if it does not use them, because programs share one object between calls. */
 export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const satisfies readonly (keyof Call)[]
 
 /**
- * Refuses options that are not among the known ones. A key whose value is undefined is left out, as everywhere.
- * @param call as its user writes it: `kv.put`
- * @param ignored keys that are let pass, and not recommended
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION with the name, and the known one that it resembles
+ * Rejects unknown options. A key whose value is undefined counts as absent.
+ * @param call the public name of the call, such as `kv.put`
+ * @param ignored keys that are accepted but never suggested
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, naming the option and the closest known name
  */
 export function refuseUnknown(call: string, given: unknown, known: readonly string[], ignored: readonly string[] = []): void {
-  // A number is the place in the list: `names.map(services.get)` passes it.
+  // `names.map(services.get)` passes the array index as the options.
   if (given === undefined || given === null || typeof given === 'number') return
   if (typeof given !== 'object' || Array.isArray(given) || given instanceof AbortSignal)
     throw invalidOption('options', `${call}: expected its options as an object with ${known.join(', ')}`, undefined)
@@ -31,8 +30,8 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
 }
 
 /**
- * Fills in what a call leaves open.
- * @param own what this call takes besides the shared options
+ * Validates a call's options and fills in the defaults.
+ * @param own the options this call accepts besides the shared options
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function headOf(call: string, o: Call | undefined, own: readonly string[] = []): CallHead {
@@ -54,7 +53,7 @@ export function signalOf(o: Call | undefined): Pick<Call, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
 }
 
-/** For a call that is made of several: each is a request of its own. */
+/** Options for one step of a compound call. Each step needs its own request id. */
 export function withoutRequestId(o: Call | undefined): Call {
   return { ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }
 }

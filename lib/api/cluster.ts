@@ -24,23 +24,24 @@ import type {
   WatchOptions,
 } from './types.js'
 
-/** How often `services.update` tries again when someone else wrote the spec meanwhile. */
+/** Attempts that `services.update` makes when the spec is changed concurrently. */
 const updateTriesMax = 10
 
-/** The public `Cluster` object over anything that can carry verbs. */
+/** Builds the public `Cluster` object on top of a `ControlCaller`. */
 export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
-  // Checked here too: a manager's own calls pass no link on which they would be. Async: what is refused rejects, it does not throw.
+  // Parameters are validated here too, because a manager's local calls skip the validation on links. The function is async so
+  // that invalid input rejects instead of throwing.
   const call = async <V extends Verb>(
     verb: V,
     params: ControlVerbs[V][0],
     o?: Call,
-    /** Options that this call takes besides those of every call, and its name where it is not the verb's. */
+    /** The call's extra options, and its public name if that differs from the verb. */
     { own = [], name = verb }: { readonly own?: readonly string[]; readonly name?: string } = {},
   ): Promise<ControlVerbs[V][1]> => {
     const head = headOf(name, o, own)
     return await caller.call(verb, readParams(verb, params), head)
   }
-  /** With `wait` returns only when the goal is reached, in what is left of the deadline. */
+  /** Runs `act`. With `wait`, also waits for the goal during the rest of the deadline. */
   const done = async <T>(
     o: WaitingCall | undefined,
     act: () => Promise<T>,
@@ -59,7 +60,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     }
     return answer
   }
-  /** Answers with the service as it is when the call returns. */
+  /** Like `done`, but reads the service again after waiting. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>): Promise<Service> => {
     const service = await done(o, act, ({ id }) => ({ type: 'converged', service: id }))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
@@ -74,7 +75,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
     async remove(ref, o) {
       headOf('services.remove', o, waiting.own)
-      // Its id says which tasks were its own when another service has the name. A retry of a removal finds no service any more.
+      // Wait by id, because a new service may reuse the name. If this removal is a retry, the service may already be gone.
       const id = o?.wait === true ? await idIfAny(services.get(ref, withoutRequestId(o))) : undefined
       const service = id ?? ref
       await done(
@@ -210,10 +211,13 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
 /** Options of calls that may wait. */
 const waiting = { own: ['wait'] } as const
 const followOptions = ['signal', 'timeoutMs', 'monitorMs']
-/** What objects that were read have besides: a new one may be made from an old one. */
+/** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
 const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
 
-/** Checked before it travels. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION */
+/**
+ * Validates a secret or config before it is sent.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
+ */
 function newPayload(kind: PayloadKind, spec: PayloadSpec): ControlVerbs['secrets.create'][0] {
   refuseUnknown(`${kind}s.create`, spec, ['name', 'data', 'labels'], shownKeys)
   const { name, data, labels = {} } = spec

@@ -1,6 +1,6 @@
 /**
- * ControlApi: the verbs of operators and embedding apps, as data. One table of verbs with their parameters and results serves
- * the peer's own `Cluster` object, the client over a link and the manager that carries them out.
+ * The control API: the verbs that operators and embedding apps call. One table of parameters and results is shared by a peer's
+ * `Cluster` object, remote clients and the manager that executes the verbs.
  */
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
@@ -33,7 +33,7 @@ import type {
 export interface ControlVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
-  /** The new join string; whoever has joined stays. */
+  /** Returns the new join string. Existing members are not affected. */
   'tokens.rotate': [{ readonly role: NodeRole }, string]
   'ca.show': [Record<never, never>, CertificateAuthority]
   'ca.rotate': [Record<never, never>, CertificateAuthority]
@@ -52,8 +52,9 @@ export interface ControlVerbs {
   'services.remove': [{ readonly ref: string }, null]
   'services.endpoints': [{ readonly ref: string }, List<Endpoint>]
   /**
-   * All tasks, or with `after` a page of them: '' asks for the first, `next` of the answer for the one that follows. Pages also tell of the
-   * tasks of a removed service that still end. Managers of the first release know no pages and refuse `after` with ERR_SKEIN_INVALID_OPTION.
+   * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each answer's `next`. Pages include the
+   * tasks of removed services that are still stopping. Release 0.1.0 has no paging and rejects `after` with
+   * ERR_SKEIN_INVALID_OPTION.
    */
   'tasks.list': [{ readonly service?: string; readonly node?: string; readonly after?: string }, List<Task> & TaskPage]
   'tasks.get': [{ readonly ref: string }, Task]
@@ -82,11 +83,11 @@ export interface ControlVerbs {
   ]
 }
 
-/** What only a page says. */
+/** Fields that only a paged answer has. */
 interface TaskPage {
-  /** Where the next page begins; absent with the last one. */
+  /** Cursor of the next page. Absent on the last page. */
   readonly next?: string
-  /** The manager's wall clock, by which tasks say since when they are what they are. */
+  /** The manager's wall clock, for comparison with the timestamps of tasks. */
   readonly atMs?: number
 }
 
@@ -100,7 +101,7 @@ interface NewPayload {
 export interface ControlStreams {
   watch: [{ readonly kinds?: readonly Kind[]; readonly since?: Version }, Change]
   logs: [LogRequest, LogLine]
-  /** The pieces of the file, sealed with this key. Managers before level 2 know no backup: ERR_SKEIN_UNKNOWN_METHOD. */
+  /** The chunks of the backup file, encrypted with this key. Managers below level 2 throw ERR_SKEIN_UNKNOWN_METHOD. */
   backup: [PassphraseKey, Uint8Array]
 }
 
@@ -116,16 +117,16 @@ export interface LogRequest {
 export type Verb = keyof ControlVerbs
 export type StreamVerb = keyof ControlStreams
 
-/** What travels beside the parameters. `requestId` makes a retried write exactly-once. */
+/** Metadata sent with a call's parameters. `requestId` makes a retried write apply exactly once. */
 export interface CallHead {
   readonly requestId: string
   readonly deadlineMs: number
   readonly signal?: AbortSignal
-  /** The node in whose own name this is asked, always that of a worker's key: it says less than an operator. */
+  /** The node on whose behalf the call is made. Always set for a worker's key. A node has less authority than an operator. */
   readonly by?: string
 }
 
-/** Whoever can carry verbs to a manager: a link, or the manager itself. */
+/** Delivers verbs to a manager, either over a link or within the process. */
 export interface ControlCaller {
   call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]>
   stream<V extends StreamVerb>(
@@ -157,12 +158,15 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'kv.list',
 ])
 
-/** Reads that a manager without quorum answers from its own tables, marked stale. A key is not among them: code decides on its value. */
+/**
+ * Reads that a manager without quorum answers from its own tables, marked stale. Key reads are excluded because programs base
+ * decisions on their values.
+ */
 export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
   [...readVerbs].filter((verb) => verb !== 'kv.get' && verb !== 'kv.list'),
 )
 
-/** What a write ends with when nobody can say any more whether it was done. */
+/** The error for a write that may or may not have been applied. */
 export function unknownOutcome(
   verb: Verb,
   requestId: string,
@@ -178,7 +182,7 @@ const labels = mapOf(v.string(), v.string())
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const nothing = v.strictObject({})
 const byRef = v.strictObject({ ref })
-// The spec's own keys are checked by the model, which names the key path; here only that it is an object at all.
+// Only checks that the spec is an object. The model validates the fields and reports their paths.
 const spec = v.pipe(
   v.custom<ServiceSpec>((value) => typeof value === 'object' && value !== null && !Array.isArray(value), 'an object'),
   v.check((value) => !hasProtoKey(value), protoKeyWords),
@@ -191,7 +195,7 @@ const bytesOf = (length: number) =>
   )
 const filter = v.strictObject({ name: v.optional(v.string()), labels: v.optional(labels) })
 const labelChanges = mapOf(v.string(), v.nullable(v.string()))
-/** Half of a character has no UTF-8: two such keys would become one. */
+/** A lone surrogate has no UTF-8 encoding, so two different keys could collide. */
 const key = v.pipe(
   v.string(),
   v.check((text) => !/\p{Surrogate}/u.test(text), 'expected whole characters; it was cut through one'),
@@ -244,7 +248,7 @@ const verbSchemas = {
 const streamSchemas = {
   watch: v.strictObject({
     kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
-    // Of a change that is not the last of its command: between two integers.
+    // The version is fractional for a change that is not the last of its command.
     since: v.optional(v.pipe(v.number(), v.finite(), v.minValue(0))),
   }),
   logs: v.strictObject({
@@ -261,24 +265,27 @@ const streamSchemas = {
 export const verbs = Object.keys(verbSchemas) as readonly Verb[]
 export const streamVerbs = Object.keys(streamSchemas) as readonly StreamVerb[]
 
-/** Reads a verb's parameters with suspicion. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming verb, path and what was expected */
+/**
+ * Validates a verb's untrusted parameters.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming verb, path and what was expected
+ */
 export function readParams<V extends Verb>(verb: V, params: unknown): ControlVerbs[V][0] {
   refuseTooMany(verb, params)
   return read(verb, verbSchemas[verb], params) as ControlVerbs[V][0]
 }
 
-/** Reads a stream verb's parameters with suspicion. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+/** Validates a stream verb's untrusted parameters. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function readStreamParams<V extends StreamVerb>(verb: V, params: unknown): ControlStreams[V][0] {
   return read(verb, streamSchemas[verb], params) as ControlStreams[V][0]
 }
 
 /**
- * Entries of all maps and lists in one request. Reading, checking and comparing this many takes a manager up to 100 ms each, in which it
- * answers nobody. More variables of usual length would not fit a command anyway.
+ * Limit on the entries of all maps and lists in one request. At this size, decoding, validating and comparing each block a
+ * manager for up to 100 ms. More environment variables of typical length would not fit in a command anyway.
  */
 export const entriesMax = 20_000
 
-/** Counted before anything is checked: a refusal has to cost less than the work. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
+/** Runs before validation, so that rejecting a huge request is cheap. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 function refuseTooMany(verb: Verb, params: unknown): void {
   const size = countEntries(params, 0)
   if (size <= entriesMax) return
@@ -286,7 +293,7 @@ function refuseTooMany(verb: Verb, params: unknown): void {
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'entries', size, limit: entriesMax })
 }
 
-/** Stops soon after the limit. What is nested too deep is refused by the checks that follow. */
+/** Stops counting soon after the limit. Later validation rejects values that are nested too deeply. */
 function countEntries(value: unknown, depth: number): number {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array || depth > 32) return 0
   const items: readonly unknown[] = Array.isArray(value) ? value : Object.values(value)
@@ -304,7 +311,7 @@ function read(verb: string, schema: v.GenericSchema, params: unknown): unknown {
   if (result.success) return result.output
   const issue = result.issues[0]
   const option = v.getDotPath(issue) ?? 'parameters'
-  // What was got is repeated to whom asked, but not what may be a secret or is long, however wrong its type.
+  // The error echoes the received value, except payload data, which may be secret or long.
   const isPayload = (verb === 'secrets.create' || verb === 'configs.create') && option.startsWith('data')
   const words = isPayload ? 'expected bytes' : issue.message
   const detail = isPayload ? { option } : { option, got: issue.received }

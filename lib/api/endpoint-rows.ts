@@ -1,4 +1,4 @@
-/** Where tasks answer, as their nodes say in gossip: rows that only the node writes, in one scope for each network. */
+/** Gossip rows with the addresses of tasks. Only a task's node writes its row. Each network has its own gossip scope. */
 import { parseHostPort } from '../base/host-port.js'
 import type { NetworkRef } from '../model/network.js'
 import { array, badMessage, natural, object, oneOf, type Reader, refine, string } from '../wire/decode.js'
@@ -8,12 +8,12 @@ export const endpointTable = 'endpoints'
 
 const scopePrefix = 'network:'
 
-/** The scope that those hold who have a task on the network, and every manager. */
+/** The network's gossip scope. It is replicated to all managers and to nodes with a task on the network. */
 export function scopeOf({ id }: Pick<NetworkRef, 'id'>): string {
   return `${scopePrefix}${id}`
 }
 
-/** The network's id, if the scope is one of a network. */
+/** The network's id, or undefined if this is not a network scope. */
 export function networkOf(scope: string): string | undefined {
   return scope.startsWith(scopePrefix) ? scope.slice(scopePrefix.length) : undefined
 }
@@ -25,7 +25,7 @@ export interface EndpointRow {
   readonly host: string
   /** TCP ports the task is known to listen on. */
   readonly ports: readonly number[]
-  /** `draining`: it is to stop, and gets no new connections. */
+  /** `draining`: the task is stopping and gets no new connections. */
   readonly state: 'ready' | 'draining'
 }
 
@@ -43,9 +43,9 @@ export const readEndpointRow = object({
   state: oneOf('ready', 'draining'),
 }) as Reader<EndpointRow>
 
-/** The row of a task while it runs; undefined: it has none. */
+/** The row for a running task. Undefined if the task has no endpoint. */
 export function endpointRowOf(task: AssignedTask, { state }: TaskReport, address: string): EndpointRow | undefined {
-  // Of a peer that only dials out nobody can reach a task.
+  // Tasks on an outbound-only peer cannot be reached.
   if (state !== 'running' || address === '') return undefined
   const isStopping = task.desired === 'shutdown' || task.desired === 'remove'
   return {
@@ -56,12 +56,12 @@ export function endpointRowOf(task: AssignedTask, { state }: TaskReport, address
   }
 }
 
-/** Where the tasks of a peer are, by what it advertises. */
+/** The host of a peer's tasks, taken from its advertised address. */
 export function hostOf(address: string): string {
   return parseHostPort(address)?.host ?? address
 }
 
-/** The port that the task's environment tells it to listen on, by the name everybody uses for that. */
+/** The port in the task's conventional `PORT` environment variable. */
 function portsOf({ env }: AssignedTask['spec']): readonly number[] {
   const given = env.PORT ?? ''
   const number = /^\d{1,5}$/.test(given) ? Number(given) : 0

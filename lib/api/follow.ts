@@ -1,4 +1,4 @@
-/** Waits until changes are done: several goals at once over one watch. What a reading means is judged by `outlook`. */
+/** Waits for several goals at once, using a single watch. `outlook` evaluates each reading of the tasks. */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
@@ -18,30 +18,30 @@ import {
 import { readTasks, readTasksOfRemoved } from './read-tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress, Task } from './types.js'
 
-/** Without progress for this long a goal has failed, unless its caller set a time. */
+/** A goal fails after this long without progress, unless the caller set a timeout. */
 const patienceMs = 60_000
-/** A goal is looked at again after this time, whatever the watch says: a watch may be late, or refused. */
+/** Goals are also polled at this interval, because the watch may lag or be refused. */
 const lookEveryMs = 1_000
-/** Looks rest this many times as long as one took: following a service of 100,000 tasks must not keep a manager busy. */
+/** The pause after a poll, as a multiple of its duration. Following 100,000 tasks must not keep a manager busy. */
 const restFactor = 4
-/** Goals that are looked at together. */
+/** The most goals that are polled concurrently. */
 const looksMax = 8
 
-/** What one look at a goal found. */
+/** The result of polling a goal once. */
 interface Look {
   readonly outlook: Outlook
-  /** A manager without a majority answered: what it remembers may have ended since. */
+  /** The answer came from a manager without quorum and may be out of date. */
   readonly isStale: boolean
   /** The leader's wall clock, if it is known. */
   readonly leaderMs: number | undefined
-  /** What is wrong with the goal itself, such as a service that gave up. */
+  /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
-  /** Why it is not reached, for people. */
+  /** Builds the timeout error, which explains why the goal is not reached. */
   describe(timeoutMs: number): SkeinError
 }
 
 /**
- * Yields what becomes of each goal; each ends with `reached` or `failed`.
+ * Yields the progress of each goal. Every goal ends with `reached` or `failed`.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
 export async function* follow(
@@ -54,31 +54,31 @@ export async function* follow(
   // One signal for the watch and for every call under it.
   const stop = new AbortController()
   const limits = { timeoutMs, monitorMs }
-  let open = goals.map((goal) => new Pursuit(caller, clock, goal, limits, stop.signal))
-  const news = new News(caller.stream('watch', { kinds: ['task', 'service', 'node'] }, stop.signal), (change) => {
-    for (const pursuit of open) pursuit.hear(change)
+  let open = goals.map((goal) => new GoalTracker(caller, clock, goal, limits, stop.signal))
+  const feed = new ChangeFeed(caller.stream('watch', { kinds: ['task', 'service', 'node'] }, stop.signal), (change) => {
+    for (const tracker of open) tracker.onChange(change)
   })
   const onAbort = (): void => {
     stop.abort(signal?.reason)
-    news.wake()
+    feed.wake()
   }
   signal?.addEventListener('abort', onAbort, { once: true })
   if (signal?.aborted) onAbort()
   try {
     while (open.length > 0) {
-      const due = open.filter((pursuit) => pursuit.dueInMs <= 0).slice(0, looksMax)
-      const found = await Promise.all(due.map((pursuit) => pursuit.look()))
+      const due = open.filter((tracker) => tracker.dueInMs <= 0).slice(0, looksMax)
+      const found = await Promise.all(due.map((tracker) => tracker.look()))
       if (signal?.aborted) throw aborted(signal)
       for (const each of found) if (each !== undefined) yield each
-      open = open.filter((pursuit) => !pursuit.isOver)
-      const waitMs = Math.min(...open.map((pursuit) => pursuit.dueInMs))
-      if (open.length > 0 && waitMs > 0) await news.orAfter(clock, waitMs)
+      open = open.filter((tracker) => !tracker.isOver)
+      const waitMs = Math.min(...open.map((tracker) => tracker.dueInMs))
+      if (open.length > 0 && waitMs > 0) await feed.orAfter(clock, waitMs)
       if (signal?.aborted) throw aborted(signal)
     }
   } finally {
     signal?.removeEventListener('abort', onAbort)
     stop.abort()
-    news.end()
+    feed.end()
   }
 }
 
@@ -86,8 +86,8 @@ function aborted({ reason }: AbortSignal): SkeinError<'ERR_SKEIN_ABORTED'> {
   return new SkeinError('ERR_SKEIN_ABORTED', 'waiting was aborted by its caller', { what: 'follow' }, { cause: reason })
 }
 
-/** One goal on its way. */
-class Pursuit {
+/** Tracks the progress of one goal. */
+class GoalTracker {
   readonly #caller: ControlCaller
   readonly #clock: Clock
   readonly #goal: Goal
@@ -95,17 +95,17 @@ class Pursuit {
   readonly #monitorMs: number
   readonly #signal: AbortSignal
   readonly #beganMs: number
-  /** When it last got on. */
+  /** When the goal last made progress. */
   #advancedMs: number
   #bestRunning = 0
-  /** Since when everything has been as it should be. */
+  /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
   #lookAtMs: number
-  /** Not before this time, whatever happens. */
+  /** No poll starts before this time, even if a change arrives. */
   #restUntilMs: number
   #shown = ''
   #last: Progress | undefined
-  /** Ids that its changes name, once they are known. */
+  /** The id of the goal's service or node, once resolved. Used to filter changes. */
   #id: string | undefined
   isOver = false
 
@@ -129,21 +129,21 @@ class Pursuit {
     return Math.max(this.#lookAtMs, this.#restUntilMs) - this.#clock.now()
   }
 
-  hear(change: Change): void {
+  onChange(change: Change): void {
     if (change.type === 'mark') return
     if (change.type === 'resync' || change.kind === 'node' || this.#id === undefined) this.#lookAtMs = this.#clock.now()
     else if (this.#isOurs(change.type === 'set' ? change.object : change.was)) this.#lookAtMs = this.#clock.now()
   }
 
-  /** A change of a service or of a task, which names its service and its node. */
+  /** True if the changed object is the goal's service or node, or one of its tasks. */
   #isOurs(object: { readonly id: string } & Partial<Pick<Task, 'service' | 'node'>>): boolean {
     return object.id === this.#id || object.service === this.#id || object.node === this.#id
   }
 
-  /** Never rejects: what goes wrong is the goal's result. undefined: nothing new. */
+  /** Polls the goal. Returns undefined if nothing changed. Never rejects: an error fails the goal. */
   async look(): Promise<Followed | undefined> {
     const beginMs = this.#clock.now()
-    // A change that arrives during the look sets this to an earlier time again.
+    // A change that arrives during the poll makes the next poll due at once.
     this.#lookAtMs = beginMs + lookEveryMs
     try {
       return this.#judge(await this.#read())
@@ -151,7 +151,7 @@ class Pursuit {
       return this.#fail(error as Error)
     } finally {
       const tookMs = this.#clock.now() - beginMs
-      // A last look ends in time.
+      // Leave time for a final poll before the deadline.
       this.#restUntilMs = Math.min(beginMs + (1 + restFactor) * tookMs, this.#endMs - 2 * tookMs)
     }
   }
@@ -235,7 +235,7 @@ class Pursuit {
     const node = await this.#caller.call('nodes.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = node.id
     const { items, stale } = await readTasks(this.#caller, { node: node.id }, this.#head)
-    // Said by the node's own record: of a drained node's tasks an earlier release does not say that they are away.
+    // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
     const tasks = node.state === 'down' ? items.map((task) => ({ ...task, away: true })) : items
     const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
     const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained' })
@@ -255,21 +255,21 @@ function notConverged(words: string, service: string, { running, desired }: Prog
   return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service, running, desired })
 }
 
-/** Reads a watch to its end. When it breaks there is no more news, and goals are looked at from time to time. */
-class News {
+/** Consumes a watch and wakes the polling loop. If the watch fails, only periodic polling remains. */
+class ChangeFeed {
   readonly #changes: AsyncIterator<Change>
   #rest = new AbortController()
 
-  constructor(changes: AsyncIterable<Change>, hear: (change: Change) => void) {
+  constructor(changes: AsyncIterable<Change>, onChange: (change: Change) => void) {
     this.#changes = changes[Symbol.asyncIterator]()
-    void this.#read(hear)
+    void this.#read(onChange)
   }
 
-  async #read(hear: (change: Change) => void): Promise<void> {
+  async #read(onChange: (change: Change) => void): Promise<void> {
     for (;;) {
       const next = await this.#changes.next().catch(() => undefined)
       if (next === undefined || next.done) return
-      hear(next.value)
+      onChange(next.value)
       this.wake()
     }
   }

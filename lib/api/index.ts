@@ -1,6 +1,6 @@
 /**
- * api: the contracts. What operators ask (`types`, `control`), what workers ask (`session`), what newcomers ask (`join`), and the public
- * `Cluster` over any caller of the verbs. Each file is imported by itself; here is what the package exports.
+ * api: the contracts for operators (`types`, `control`), workers (`session`) and joining nodes (`join`), and the public
+ * `Cluster` object. Internal code imports each file directly. This file lists the package's exports.
  *
  * May import: base, model, wire, security, drivers, overlay/transport. Must never know: how a verb is carried out.
  * @module

@@ -8,21 +8,23 @@ import { knownFields } from '../wire/known-fields.js'
 import type { ManagerAddress } from './session.js'
 
 /**
- * JoinApi: what newcomers ask of a manager, and members of their own certificates. Whoever asks has proved by its link who it
- * is, or says a token's secret; the key it wants certified it proves over the link's binding.
+ * Requests to join the cluster and to renew certificates. The caller is authenticated by its link or by a join token. It proves
+ * possession of the key to be certified by signing the link's channel binding.
  */
 export interface JoinApi {
   /**
-   * Makes the newcomer's record and certificate; asked again by the holder of the same key it answers the same.
-   * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET (`detail.part`), ERR_SKEIN_ALREADY_EXISTS (name or node id taken), ERR_SKEIN_REMOVED,
-   * ERR_SKEIN_TOO_LARGE (its labels, or the cluster has as many nodes as it may),
+   * Creates the joining node's record and certificate. A caller with the same key may safely repeat the request.
+   * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET (`detail.part`), ERR_SKEIN_ALREADY_EXISTS (name or node id taken),
+   * ERR_SKEIN_REMOVED,
+   * ERR_SKEIN_TOO_LARGE (the labels are too large, or the cluster has reached its node limit),
    * ERR_SKEIN_FORBIDDEN (no proof of the key), ERR_SKEIN_NO_QUORUM
    */
   join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer>
   /**
-   * A new certificate for a node, in the role its record has. A worker that is to be a manager becomes one by asking: the answer's
-   * role and raft id are what it is from then on.
-   * @throws {SkeinError} ERR_SKEIN_REMOVED, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION (another wish came between; ask again)
+   * Issues a new certificate for the role in the node's record. This call completes a pending promotion: the answer carries the
+   * node's new role and Raft id.
+   * @throws {SkeinError} ERR_SKEIN_REMOVED, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION (the desired role
+   * changed meanwhile; retry)
    */
   renew(caller: Pick<Identity, 'node' | 'role' | 'key'>, request: KeyRequest, binding: Uint8Array): Promise<RenewAnswer>
 }
@@ -31,29 +33,29 @@ export interface JoinApi {
 export interface KeyRequest {
   /** SPKI. */
   readonly publicKey: Uint8Array
-  /** `provePossession` of that key over the link. */
+  /** The result of `provePossession` for `publicKey` on this link. */
   readonly proof: Uint8Array
 }
 
-/** A join token's two parts that a newcomer says once it has checked the root. */
+/** The parts of a join token that a joining node sends after it has verified the root certificate. */
 export interface TokenClaim {
   readonly role: TokenRole
   readonly secret: string
 }
 
 export interface JoinRequest extends KeyRequest, TokenClaim {
-  /** The node id it has chosen. */
+  /** The id that the joining node chose. */
   readonly id: string
   readonly name: string
-  /** host:port where this peer's links arrive; '' of a worker that only dials out. */
+  /** The host:port on which this peer accepts links. Empty for an outbound-only worker. */
   readonly address: string
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** It has no directory: with this process it ends for ever. */
+  /** The node has no data directory, so it cannot return after its process exits. */
   readonly isEphemeral?: boolean | undefined
 }
 
-/** The cluster's roots. */
+/** The cluster's root certificates. */
 export type ClusterTrust = Extract<Trust, { type: 'roots' }>
 
 export interface Certified {
@@ -62,18 +64,18 @@ export interface Certified {
   readonly trust: ClusterTrust
 }
 
-/** Of the cluster's record, which the trust comes from: what is known of a later one stays. */
+/** The version of the cluster record that the trust data came from. A receiver that has a newer version keeps it. */
 interface OfRecord {
   readonly version: number
 }
 
 export interface JoinAnswer extends Certified, OfRecord {
-  /** By which the cluster knows it. */
+  /** The node's name as recorded in the cluster. */
   readonly name: string
   readonly role: TokenRole
   /** Only for managers. */
   readonly raftId: number | undefined
-  /** Only for managers: unseals what is secret in the record. */
+  /** Only for managers. Decrypts the secret parts of the replicated state. */
   readonly dataKey: Uint8Array | undefined
   readonly managers: readonly ManagerAddress[]
 }
@@ -84,13 +86,13 @@ export interface RenewAnswer extends Certified, OfRecord {
   readonly raftId: number | undefined
   /** Only for managers. */
   readonly dataKey: Uint8Array | undefined
-  /** As what the asking link counted. */
+  /** The role with which the requesting link was authenticated. */
   readonly was: LinkRole
 }
 
-/** A client's wish for a certificate. Without a token the asking peer's own role decides. */
+/** A request for a client certificate. Without a token, the calling peer's role determines the client's role. */
 export interface CredentialRequest extends KeyRequest {
-  /** An id of its own, for the certificate's CN. */
+  /** An id chosen by the client, used as the certificate's CN. */
   readonly id: string
   readonly token: TokenClaim | undefined
 }
@@ -99,18 +101,18 @@ export interface CredentialAnswer extends Certified {
   readonly role: CertifiedRole
 }
 
-/** What members must know of each other's certificates, and the keys they share; the whole of it, at once and after every change. */
+/** The data that members need to verify certificates, and their shared keys. Sent in full at first and after every change. */
 export interface TrustNews {
   readonly trust: ClusterTrust
-  /** Node ids that are refused for ever. */
+  /** Node ids that are permanently refused. */
   readonly removed: readonly string[]
-  /** Nodes that were managers and are none: what they show as such is good for nothing but a new certificate. */
+  /** Former managers. Their manager certificates are accepted only for renewal. */
   readonly demoted: readonly string[]
-  /** Nodes whose next certificate is a manager's: those that are managers, and those that are to be. */
+  /** Nodes whose next certificate has the manager role: current managers and nodes being promoted. */
   readonly called: readonly string[]
-  /** Keys of datagrams; undefined while there are none, and for whoever is no member by its present certificate. */
+  /** The datagram keys. Undefined if none exist yet, or if the receiver's certificate does not make it a member. */
   readonly keyring: Keyring | undefined
-  /** Of the cluster's record: what is older than known is no news. */
+  /** The version of the cluster record. Receivers ignore updates older than the version they have. */
   readonly version: number
 }
 
@@ -171,7 +173,7 @@ const renewAnswerSchema = v.object({
 const credentialAnswerSchema = v.object({ ...certified, role: v.picklist(['manager', 'worker', 'operator', 'app']) })
 const clusterKey = v.object({ id: whole, secret: bytes(keyBytes), removals: whole })
 const keyringSchema = v.object({ previous: v.nullish(clusterKey), primary: clusterKey, next: clusterKey, rotatedAtMs: whole })
-const newsSchema = v.object({
+const trustUpdateSchema = v.object({
   trust: trustSchema,
   removed: v.array(v.string()),
   demoted: v.array(v.string()),
@@ -220,7 +222,7 @@ export function readManagersAnswer(value: unknown): readonly string[] {
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readTrustNews(value: unknown): TrustNews {
-  const { keyring, ...rest } = read('news of trust', newsSchema, value)
+  const { keyring, ...rest } = read('trust update', trustUpdateSchema, value)
   if (!keyring) return { ...rest, keyring: undefined }
   return { ...rest, keyring: checkKeyring({ ...keyring, previous: keyring.previous ?? undefined }) }
 }

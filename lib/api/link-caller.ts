@@ -10,22 +10,25 @@ import { readVerbs, unknownOutcome } from './control.js'
 import { LogPosition } from './log-position.js'
 import type { LogLine } from './types.js'
 
-/** What travels as parameters of `control.<verb>`. */
+/** The wire format of the parameters of `control.<verb>`. */
 export interface ControlEnvelope {
   readonly params: unknown
   readonly requestId: string
   readonly deadlineMs: number
-  /** The receiver must carry it out itself or refuse: a call is forwarded once. */
+  /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   readonly forwarded: boolean
-  /** As `CallHead.by`; believed of managers alone. */
+  /** See `CallHead.by`. Trusted only if the sender is a manager. */
   readonly by?: string
 }
 
-/** Which manager is asked. */
+/** Chooses the manager that receives calls. */
 export interface LinkChoice {
-  /** A live link to some manager; another one after the last was lost. @throws ERR_SKEIN_UNREACHABLE and the handshake's refusals */
+  /**
+   * Returns a live link to a manager, replacing a lost link if necessary.
+   * @throws ERR_SKEIN_UNREACHABLE and the handshake's refusals
+   */
   link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
-  /** True when `link` gives another one from now on, since this one's manager knows no leader and that one's does. Never rejects. */
+  /** If the manager at `than` knows no leader, switches to a manager that does. True if it switched. Never rejects. */
   better(than: Link): Promise<boolean>
 }
 
@@ -33,20 +36,20 @@ export interface LinkCallerWorld {
   readonly clock: Clock
   readonly random: Random
   readonly choice: LinkChoice
-  /** True for who is no member: what is refused to a worker's key was then refused to the peer that passed the call on. */
+  /** True for a client outside the cluster. If its call is forbidden to a worker, the peer that relayed it is that worker. */
   readonly isClient?: boolean
-  /** Aborts when there will be no more links: nothing is tried again then, and no wait keeps the process alive. */
+  /** Aborts when the links shut down. Retries then stop, so that no timer keeps the process alive. */
   readonly stopping: AbortSignal
 }
 
-/** How often a call that waits looks whether another manager would serve it better. Most elections end within one or two of these. */
+/** How often a pending call checks for a better manager. Most elections end within one or two intervals. */
 const lookEveryMs = 1_000
-/** Without a quorum for so long, there is none: sooner an election may be under way that the refusing manager knows nothing of. */
+/** ERR_SKEIN_NO_QUORUM is retried for this long, because the manager may be unaware of an election in progress. */
 const noQuorumMs = 3_000
 
 /**
- * Carries verbs over a link to whichever manager answers. A lost link means another manager, under the same request id; so does one
- * that is cut off from the leader while others are not.
+ * Sends verbs to a manager over a link. If the link is lost or the manager is cut off from the leader, the call is retried on
+ * another manager with the same request id.
  */
 export class LinkCaller implements ControlCaller {
   readonly #world: LinkCallerWorld
@@ -68,14 +71,14 @@ export class LinkCaller implements ControlCaller {
       link = await choice.link(leftMs, head.signal)
       const { requestId, by } = head
       const envelope = { params, requestId, deadlineMs: leftMs, forwarded: false, ...(by !== undefined && { by }) }
-      // A little longer than the manager's own bound, so that its reason arrives rather than our silence.
+      // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
       return (await this.#ask(link, verb, envelope, o)) as ControlVerbs[V][1]
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
-      // It was a manager when it was dialled, and is demoted: the next link is to another.
-      misleading?.close('it manages no more')
+      // The peer was demoted after it was dialled. Close the link so that the retry goes to a manager.
+      misleading?.close('the peer is no longer a manager')
       const mayRetry =
         misleading !== undefined ||
         isDisconnect(error) ||
@@ -83,9 +86,9 @@ export class LinkCaller implements ControlCaller {
         (link && (await this.#mayFindLeader(link, error, beginMs, head)))
       if (!mayRetry) {
         if (!writes) throw error
-        // A manager that fell silent may have done it.
+        // A manager that did not answer may still have applied the write.
         if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
-        // So may the one before, whatever kept this try from being made.
+        // An earlier attempt whose link was lost may have been applied too, whatever stopped this attempt.
         throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
           ? unknownOutcome(verb, head.requestId, lost)
           : error
@@ -103,8 +106,8 @@ export class LinkCaller implements ControlCaller {
   }
 
   /**
-   * The manager's answer, waited for only while no other one is better off: it may know no leader for as long as the call lasts.
-   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (another one is to be asked; the outcome is unknown) and what `Link.call` throws
+   * Calls the manager, but abandons the call if a better manager is found. A manager without a leader could use up the deadline.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
    */
   async #ask(
     link: Link,
@@ -129,7 +132,7 @@ export class LinkCaller implements ControlCaller {
     }
   }
 
-  /** Whether a call that was refused for want of a leader is worth another try: nothing was written, so that one is safe. */
+  /** Whether to retry a call that was refused for lack of a leader. Nothing was written, so a retry is safe. */
   async #mayFindLeader(link: Link, refusal: unknown, beginMs: number, head: CallHead): Promise<boolean> {
     if (!isSkeinError(refusal, 'ERR_SKEIN_NO_QUORUM')) return false
     const { clock } = this.#world
@@ -137,7 +140,7 @@ export class LinkCaller implements ControlCaller {
     return isFound || clock.now() < beginMs + noQuorumMs
   }
 
-  /** Looks for no longer than there is time, and than anybody wants to know. */
+  /** Searches for a better manager until `withinMs` has passed or the signal aborts. */
   async #hasBetter(link: Link, withinMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock, choice } = this.#world
     const over = new AbortController()
@@ -170,9 +173,9 @@ export class LinkCaller implements ControlCaller {
         return
       } catch (error) {
         if (signal?.aborted || (goesOn && this.#world.stopping.aborted)) return
-        // It goes on where it was, with another manager. Logs that are not followed are one answer: half of it is none.
+        // Watches and followed logs resume on another manager. Other streams are a single answer and cannot be resumed.
         if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
-        // It is there, and yet the watch ended: it knows no leader, and what it tells may be old.
+        // If the stream ended but the link is up, the manager has lost the leader and its data may be stale.
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
         await pause(this.#world.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#world.random), signal)
       }
@@ -180,12 +183,12 @@ export class LinkCaller implements ControlCaller {
   }
 }
 
-/** This peer is about to show another certificate, and until then it may call nothing: a moment later it may. */
+/** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */
 function isTooEarly(error: unknown): boolean {
   return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && ['returning', 'demoted'].includes(error.detail.role)
 }
 
-/** What a manager refuses now, and one that is not reached, may have been done for an earlier try whose answer was lost. */
+/** True if this error leaves open whether an earlier attempt, whose answer was lost, was applied. */
 export function isInconclusive(error: unknown): boolean {
   return isDisconnect(error) || isTooEarly(error) || retryClassOf(error) === 'refused'
 }

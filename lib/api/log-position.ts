@@ -1,20 +1,20 @@
-/** Followed logs over a change of leader: every line is told once, though the next manager begins somewhat earlier. Pure. */
+/** Resumes followed logs after a leader change. The new request overlaps the old, and duplicate lines are dropped. Pure. */
 import type { LogRequest } from './control.js'
 import type { LogLine } from './types.js'
 
-/** Lines are asked for again from this long before the last one: clocks of nodes differ, and lines of one moment arrive one after the other. */
+/** A resumed request starts this long before the newest line, because node clocks differ and lines arrive with delays. */
 const overlapMs = 30_000
 
 /** How far one stream of one task was read. */
 interface Reached {
   atMs: number
-  /** Lines of this very millisecond. */
+  /** The number of lines read with the timestamp `atMs`. */
   count: number
-  /** After a new request: how many lines of that millisecond come again. undefined once a line came that is new. */
+  /** After resuming, the number of duplicates still expected at `atMs`. Undefined once a new line has arrived. */
   repeats: number | undefined
 }
 
-/** How far a reader of followed logs has come. */
+/** A reader's position in followed logs. */
 export class LogPosition {
   readonly #request: LogRequest
   readonly #reached = new Map<string, Reached>()
@@ -24,16 +24,16 @@ export class LogPosition {
     this.#request = request
   }
 
-  /** What to ask a manager for, the first one or the next. */
+  /** The request that starts or resumes the stream. */
   request(): LogRequest {
     if (this.#newestMs === undefined) return this.#request
     for (const each of this.#reached.values()) each.repeats = each.count
-    // `tail` said where to begin: that is done.
+    // `tail` applies only to the first request.
     const { tail: _, ...request } = this.#request
     return { ...request, sinceMs: Math.max(request.sinceMs ?? 0, this.#newestMs - overlapMs) }
   }
 
-  /** False for a line that the reader has had. */
+  /** False for a line that the reader has already received. */
   isNew({ task, stream, at }: Pick<LogLine, 'task' | 'stream' | 'at'>): boolean {
     const atMs = at.getTime()
     const key = `${task} ${stream}`

@@ -1,29 +1,29 @@
-/** What is still to happen until a goal is reached, judged from one reading of the tables. Pure. */
+/** Works out from one reading of the tasks what remains until a goal is reached. Pure. */
 import { SkeinError } from '../base/errors.js'
 import { isTerminal, notReplacedWords, rank } from '../model/task.js'
 import type { Progress, Service, Task, TaskRest } from './types.js'
 
 /**
- * A new attempt counts as successful once it has run this long. A success is reported no sooner than a rolling update goes on:
- * `trialMs` of `orchestrator/update` is the same number.
+ * The trial period: a new task counts as successful once it has run this long. It equals `trialMs` in `orchestrator/update`, so
+ * success is never reported before a rolling update would proceed.
  */
 export const trialMs = 5_000
 
 export interface Outlook {
   readonly progress: Progress
-  /** Everything is as it should be; whether it stays so is for the trial. */
+  /** The observed state matches the goal now. The tasks may still be in their trial period. */
   readonly isReached: boolean
-  /** Tasks that run as they should, and have to stay up for a while before that counts. */
+  /** Running tasks that must stay up for the trial period. */
   readonly onTrial: readonly Task[]
   /** The service gave up on this task: no further attempt follows. */
   readonly exhausted: Task | undefined
 }
 
-/** A service is to run its present spec in every slot, and nothing besides. */
+/** The goal is that every slot runs the current spec and that no other task of the service runs. */
 export function outlookOfService(service: Service, tasks: readonly Task[]): Outlook {
   const newest = newestBySlot(tasks)
   const running = newest.filter(isDone)
-  const rests = restsOf(tasks.filter((task) => !isWished(task)))
+  const rests = restsOf(tasks.filter((task) => !shouldRun(task)))
   const isOutdated = tasks.some((task) => task.desired !== 'remove' && task.observed === 'running' && !isDone(task))
   const progress: Progress = {
     desired: service.desired,
@@ -32,7 +32,7 @@ export function outlookOfService(service: Service, tasks: readonly Task[]): Outl
     slots: newest.map((task) => ({ slot: task.slot, state: task.observed, node: task.nodeName, why: task.why })),
     ...rests,
   }
-  // After a scale-down the slots that go are chosen a moment later. Until then a failed slot may be one of them.
+  // After a scale-down the leader takes a moment to choose the slots to remove. A failed slot may still be chosen.
   const isPlanned = newest.length <= service.desired
   return {
     progress,
@@ -42,7 +42,7 @@ export function outlookOfService(service: Service, tasks: readonly Task[]): Outl
   }
 }
 
-/** Every task among these is to end, as after a removed service or a drained node. */
+/** The goal is that all these tasks end, as after removing a service or draining a node. */
 export function outlookOfEnds(tasks: readonly Task[]): Outlook {
   const rests = restsOf(tasks)
   const progress: Progress = { desired: 0, running: rests.ending?.length ?? 0, phase: 'rolling', slots: [], ...rests }
@@ -50,8 +50,8 @@ export function outlookOfEnds(tasks: readonly Task[]): Outlook {
 }
 
 /**
- * How much longer the tasks must run until the success counts, in milliseconds; 0 or less: it counts now.
- * @param watchedMs how long everything has been as it should be, as far as was seen
+ * The milliseconds left in the trial period. Zero or less means that the trial is over.
+ * @param watchedMs how long the caller has seen the state match the goal
  * @param leaderMs the leader's wall clock now; undefined where it is not known
  */
 export function trialLeftMs(
@@ -63,7 +63,7 @@ export function trialLeftMs(
   if (onTrial.length === 0) return 0
   if (leaderMs === undefined) return monitorMs - watchedMs
   const newestMs = onTrial.reduce((newest, { updatedAt }) => Math.max(newest, updatedAt.getTime()), Number.NEGATIVE_INFINITY)
-  // A task that started "in the future" says nothing: the wall clock was set back. The time that was watched still counts.
+  // If the wall clock was set back, a task's start lies in the future. The observed time still counts.
   return monitorMs - Math.max(watchedMs, leaderMs - newestMs)
 }
 
@@ -72,7 +72,7 @@ export function exhaustedError(service: Service, failed: Task): SkeinError<'ERR_
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', words, { task: failed })
 }
 
-/** Why a service has not come to what was asked for in time. */
+/** Explains why a service did not converge in time. */
 export function notConvergedText(
   service: Service,
   tasks: readonly Task[],
@@ -81,7 +81,7 @@ export function notConvergedText(
   isStale: boolean,
 ): string {
   const waiting = slots.find(({ state }) => state !== 'running')
-  const older = tasks.filter((task) => isWished(task) && !task.current && task.observed === 'running' && !task.away)
+  const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
   const failed = lastFailure(service, tasks)
   return (
@@ -95,7 +95,7 @@ export function notConvergedText(
   )
 }
 
-/** `web.3 on w1 still runs, though it was told to stop`, with a count where there are several. */
+/** For example `web.3 on w1 has not ended yet (and 2 more)`. */
 export function restsText(ending: readonly TaskRest[]): string {
   const [first] = ending
   if (first === undefined) return 'nothing runs any more'
@@ -109,22 +109,22 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
   for (const task of tasks) {
     if (task.desired === 'remove') continue
     const best = newest.get(task.slot)
-    // A task may come back with its node when what was to replace it has ended.
+    // An older task may return with its node after its replacement has ended.
     if (best === undefined || isDone(task) || (task.generation > best.generation && !isDone(best))) newest.set(task.slot, task)
   }
   return [...newest.values()].sort((a, b) => a.slot - b.slot)
 }
 
-/** What a slot should come to: its task runs, as far as anybody can know, or has completed and need not run again. */
+/** True if the task has the current spec and either runs on a live node or has finished for good. */
 function isDone(task: Task): boolean {
   return task.current && (task.finished || (task.observed === 'running' && task.desired === 'running' && !task.away))
 }
 
-function isWished({ desired }: Task): boolean {
+function shouldRun({ desired }: Task): boolean {
   return rank(desired) <= rank('running')
 }
 
-/** Of tasks that are to end, those that have not. What was never given to a node runs nowhere. */
+/** Lists the tasks that have not ended yet. Unassigned tasks have no process and are skipped. */
 function restsOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
   const left = tasks.filter(({ node, observed }) => node !== undefined && !isTerminal(observed))
   const [ending, away] = [left.filter((task) => !task.away).map(restOf), left.filter((task) => task.away).map(restOf)]
@@ -140,16 +140,16 @@ function hasGivenUp({ specVersion }: Service, task: Task): boolean {
   return task.exhausted && task.specVersion === specVersion && task.desired !== 'remove'
 }
 
-/** A service that crashes again and again shows running tasks most of the time: its last failure says why. */
+/** A service in a crash loop shows running tasks most of the time, so only its last failure explains the problem. */
 function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
   const ofNow = tasks.filter((task) => task.specVersion === specVersion)
   const failed = ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected')
   return failed.sort((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)
 }
 
-/** @param said the reason that stands before it */
+/** @param said a reason that the message already contains, which is not repeated */
 function failureText({ id, observed, why }: Task, said: string | undefined): string {
   const words = why === said ? '' : `; ${id} ended before: ${why}`
-  // What was rejected never started, and has written nothing.
+  // A rejected task never started, so it has no logs.
   return observed === 'rejected' ? words : `${words} (skein task logs ${id})`
 }

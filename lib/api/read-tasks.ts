@@ -1,4 +1,4 @@
-/** Lists of tasks, however long: page by page, or in one answer from a manager that knows no pages. */
+/** Reads task lists of any length page by page, or in one answer if the manager does not support paging. */
 import { isSkeinError } from '../base/errors.js'
 import type { CallHead, ControlCaller, ControlVerbs } from './control.js'
 import type { List, Task } from './types.js'
@@ -6,14 +6,14 @@ import type { List, Task } from './types.js'
 type Filter = Omit<ControlVerbs['tasks.list'][0], 'after'>
 
 export interface TaskReading extends List<Task> {
-  /** The manager's wall clock at the last page; undefined when the manager did not say. */
+  /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
 }
 
 /**
- * Every task that fits, by service name, slot, newest attempt first. A change that happens between two pages may be missing;
- * a watch from the answer's `version` on tells it.
- * @param unpaged what a manager that knows no pages is asked for instead
+ * Returns all matching tasks, ordered by service name, slot and newest attempt first. A change between two pages may be missing.
+ * A watch from the returned `version` delivers such changes.
+ * @param unpaged the filter to use if the manager does not support paging
  */
 export async function readTasks(
   caller: ControlCaller,
@@ -35,14 +35,14 @@ export async function readTasks(
   }
 }
 
-/** The tasks of a removed service that have not been forgotten: those that still end. @param service its id, or the name it had */
+/** The remaining tasks of a removed service. @param service its id or former name */
 export async function readTasksOfRemoved(
   caller: ControlCaller,
   service: string,
   head: () => CallHead,
 ): Promise<Pick<TaskReading, 'items' | 'stale'>> {
   try {
-    // By a service that is gone a manager without pages finds nothing. Its tasks are among all tasks.
+    // A manager without paging cannot filter by a removed service, so the fallback lists all tasks.
     const { items, stale } = await readTasks(caller, { service }, head, {})
     return { items: items.filter((task) => isOf(task, service) && task.desired === 'remove'), stale }
   } catch (error) {
@@ -55,7 +55,7 @@ function isOf(task: Task, service: string): boolean {
   return task.service === service || task.serviceName === service
 }
 
-/** undefined: the manager is of the first release and knows no pages. */
+/** Returns undefined if the manager runs release 0.1.0, which has no paging. */
 async function pageAfter(
   caller: ControlCaller,
   filter: Filter,

@@ -3,36 +3,38 @@ import type { ResolvedServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 
 /**
- * SessionApi: what a worker asks of the leading manager, itself or through another one. The node's id comes from the link's identity, never from the payload.
+ * A worker's calls to the leader, made directly or through another manager. The node id comes from the link's identity, never
+ * from the payload.
  * Source: Docker Swarm's dispatcher.
  */
 export interface SessionApi {
   /**
    * Registers the node and opens a session.
-   * @throws ERR_SKEIN_NOT_LEADER (detail.leader, detail.address), ERR_SKEIN_REMOVED, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_BUSY (detail.retryAfterMs)
+   * @throws ERR_SKEIN_NOT_LEADER (detail.leader, detail.address), ERR_SKEIN_REMOVED, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_BUSY
+   * (detail.retryAfterMs)
    */
   open(node: string, hello: SessionHello): Promise<SessionOpened>
   /**
    * Keeps the session alive.
-   * @param agoMs milliseconds since it was heard, where it was passed on; default 0
+   * @param agoMs the age of a relayed heartbeat in milliseconds; default 0
    * @throws ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER
    */
   beat(node: string, session: string, agoMs?: number): Promise<BeatAnswer>
   /** First one `complete` message, then `incremental` ones. @throws ERR_SKEIN_SESSION_INVALID */
   assignments(node: string, session: string, signal: AbortSignal): AsyncIterable<Assignments>
   /**
-   * Observed states; `forget` names tasks the cluster does not know: the agent stops and forgets them. After `leave` the session is still
-   * good for this.
+   * Reports observed task states. `forget` lists tasks unknown to the cluster, which the agent must stop and forget. Reports are
+   * still accepted after `leave`.
    */
   report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }>
-  /** A goodbye: the peer stops, its node is down at once and its tasks are replaced without waiting for silence. */
+  /** Announces that the peer is stopping. Its node is marked down and its tasks are replaced without a heartbeat timeout. */
   leave(node: string, session: string): Promise<void>
 }
 
 export interface BeatAnswer {
-  /** Milliseconds until the next one is due. */
+  /** Milliseconds until the next heartbeat is due. */
   readonly heartbeatMs: number
-  /** Milliseconds since a majority last confirmed that whoever answers leads; left out: it never did, or says nothing of it. */
+  /** Milliseconds since a majority last confirmed the sender's leadership. Absent if unconfirmed or not reported. */
   readonly ledAgoMs?: number
 }
 
@@ -40,8 +42,8 @@ export interface SessionHello {
   readonly description: NodeDescription
   readonly address: string
   /**
-   * The latest of tasks the manager may not have heard yet, at most `helloReportsMax`, ends first: recorded before the node is ready,
-   * so that a task that ended while its node was away is not taken for one that came back with it.
+   * Task states that the manager may have missed: at most `helloReportsMax`, ended tasks first. They are recorded before the
+   * node becomes ready, so a task that ended during a disconnect is not counted as running.
    */
   readonly reports: readonly TaskReport[]
 }
@@ -51,9 +53,9 @@ export const helloReportsMax = 1_000
 export interface SessionOpened {
   readonly session: string
   readonly heartbeatMs: number
-  /** Where managers can be reached, to come back after the leader is gone. */
+  /** Manager addresses, for reconnecting after the leader is lost. */
   readonly managers: readonly ManagerAddress[]
-  /** The manager that leads, if it is another one than the one asked. */
+  /** The leader's node id, if the request went through another manager. */
   readonly leader?: string
 }
 
@@ -70,7 +72,7 @@ export interface AssignedTask {
   readonly serviceName: string
   readonly slot: number
   readonly desired: DesiredState
-  /** Its end, once the cluster knows of it: such a task never runs again, and its lines stay readable until it is removed. */
+  /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
 }
@@ -78,9 +80,9 @@ export interface AssignedTask {
 /** A secret or config that tasks of the node need. */
 export interface AssignedPayload {
   readonly id: string
-  /** Its next piece. Left out: the cluster has it no more, or its managers cannot open it. */
+  /** The next chunk of data. Absent if the payload was removed or the managers cannot decrypt it. */
   readonly data?: Uint8Array
-  /** True until the last piece, which later messages bring. */
+  /** True if later messages carry more chunks. */
   readonly hasMore?: true
 }
 
@@ -93,17 +95,17 @@ export interface Assignments {
   readonly set: readonly AssignedTask[]
   /** Task ids to stop and forget. */
   readonly remove: readonly string[]
-  /** Secrets of tasks told so far, each once per stream; a task's may come in a later message than the task. */
+  /** Secrets for the tasks sent so far, each once per stream. A secret may arrive in a later message than its task. */
   readonly secrets?: readonly AssignedPayload[]
   /** Ids of secrets that no task here needs any more: forget them. */
   readonly dropSecrets?: readonly string[]
-  /** As for secrets. */
+  /** Configs follow the same rules as secrets. */
   readonly configs?: readonly AssignedPayload[]
   readonly dropConfigs?: readonly string[]
   readonly managers?: readonly ManagerAddress[]
 }
 
-/** What a worker may say of a task; the other states are for managers to give. */
+/** The task states that a worker may report. Only managers set the other states. */
 export const reportedStates = [
   'assigned',
   'accepted',

@@ -1,7 +1,7 @@
 /**
- * The public face: what `createPeer` and `connect` hand out. camelCase, units in names, dates as Date, watches that cannot go silent.
- * Every call that changes something takes `requestId`: the same id again answers with the first outcome. Not so `services.update`, which
- * may have to write more than once: read first, or `replace` with the version you saw.
+ * The public types of `createPeer` and `connect`. Names are camelCase and include units, and dates are `Date` objects.
+ * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
+ * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 import type { LogOptions } from '../drivers/driver.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
@@ -16,11 +16,14 @@ export interface Meta {
   readonly version: Version
   readonly createdAt: Date
   readonly updatedAt: Date
-  /** True when a manager without quorum answered: true once, perhaps not now. */
+  /** True if a manager without quorum answered. The data may be out of date. */
   readonly stale?: boolean
 }
 
-/** Options of one call; unknown ones are refused with ERR_SKEIN_INVALID_OPTION. `deadlineMs` is milliseconds from now (default 10,000, at most an hour); past it a write's outcome is unknown, not failed. */
+/**
+ * Options of one call. Unknown options are refused with ERR_SKEIN_INVALID_OPTION. `deadlineMs` counts from now (default 10,000,
+ * at most an hour). A write that misses its deadline may still have been applied.
+ */
 export interface Call {
   readonly signal?: AbortSignal
   readonly deadlineMs?: number
@@ -29,18 +32,20 @@ export interface Call {
 
 /**
  * Options of a call that changes what runs. It returns as soon as the change is recorded, or with `wait: true` once the change is
- * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes that
+ * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
+ * that
  * are down are not waited for.
  *
- * With `wait`, `deadlineMs` covers the write and the waiting. Its default is then a minute without progress, and an hour at most:
- * another replica that runs is progress, and so is a process that takes its time to stop. When waiting fails the change stays.
+ * With `wait`, `deadlineMs` covers both the write and the wait. By default the wait ends after a minute without progress, or
+ * after an hour. A newly running replica counts as progress, and so does a process that is still stopping. A failed wait does
+ * not undo the change.
  */
 export interface WaitingCall extends Call {
   /** @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline */
   readonly wait?: boolean
 }
 
-/** `stale` is true when the answer comes from a manager that has no quorum: true once, perhaps not now. */
+/** `stale` is true if a manager without quorum answered. The items may then be out of date. */
 export interface List<T> {
   readonly items: readonly T[]
   readonly version: Version
@@ -52,7 +57,7 @@ export interface Service extends Meta {
   readonly spec: ServiceSpec
   readonly previous?: ServiceSpec
   readonly specVersion: number
-  /** How many slots are wished for and how many have a running task. */
+  /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
   readonly running: number
 }
@@ -69,29 +74,32 @@ export interface Task extends Meta {
   readonly nodeName: string | undefined
   readonly desired: DesiredState
   readonly observed: TaskState
-  /** The reason of the observed state; for a pending task why it cannot be placed. */
+  /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
   readonly why: string
   readonly exitCode: number | undefined
-  /** It is what the service's present spec asks for; a change that leaves running tasks alone leaves them current. */
+  /** The task matches the service's current spec. It stays current after a change that needs no task replaced. */
   readonly current: boolean
-  /** Its slot used up its restart attempts, or may not restart: no further attempt follows. */
+  /** The task's slot has used up its restart attempts or may not restart. No further attempt follows. */
   readonly exhausted: boolean
-  /** It completed and its policy asks for no further run. */
+  /** The task completed, and its restart policy requires no further run. */
   readonly finished: boolean
-  /** Its node is down: what was last observed is all that is known, and it goes on if the node returns before another runs in its place. */
+  /**
+   * The task's node is down, so `observed` is the last known state. The task continues if the node returns before a replacement
+   * runs.
+   */
   readonly away: boolean
 }
 
 export interface Node extends Meta {
   readonly name: string
   readonly role: NodeRole
-  /** What it was promoted or demoted to, until that is carried out; undefined: it stays what it is. */
+  /** The target role of a promotion or demotion in progress. */
   readonly becoming: NodeRole | undefined
   readonly availability: Availability
   readonly state: NodeState
   readonly why: string
   readonly leader: boolean
-  /** As raft sees it; undefined for workers. */
+  /** The node's role in Raft. Undefined for workers. */
   readonly raft: 'leader' | 'voter' | 'learner' | undefined
   readonly address: string
   readonly labels: Readonly<Record<string, string>>
@@ -99,29 +107,35 @@ export interface Node extends Meta {
   readonly reserved: { readonly cpus: number; readonly memoryBytes: number }
   /** Tasks that run or are about to. */
   readonly tasks: number
-  /** How busy it says it is, by gossip; undefined when it did not say so for three minutes, or is down. */
+  /** The load that the node reports by gossip. Undefined if the node is down or has not reported for three minutes. */
   readonly load: NodeLoad | undefined
 }
 
-/** What a node says of its machine and its process, when that differs by a tenth (at most every 10 s) and once a minute; nothing is decided by it. */
+/**
+ * A node's report on its machine and process. It is sent once a minute, and after a change of 10% (at most every 10 s). The
+ * scheduler does not use it.
+ */
 export interface NodeLoad {
   /** Used part of the machine's CPU, 0..1, a moving average over some seconds. */
   readonly cpu: number
   readonly memoryFreeBytes: number
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
-  /** Free bytes of the disk with its directory; absent where it keeps nothing on disk. Release 0.1.0 sends neither this nor what follows, and a list of over 5,000 nodes has it of managers only. */
+  /**
+   * Free bytes on the data directory's disk. Absent for a node without a directory. Release 0.1.0 omits this field and the
+   * following fields. Lists of over 5,000 nodes include them only for managers.
+   */
   readonly diskFreeBytes?: number
-  /** Managers: how long a write to the raft log takes with its sync, a moving average in whole milliseconds. */
+  /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
   readonly syncMs?: number
-  /** Whether datagrams pass between it and others; absent with `datagrams: false`. */
+  /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
   readonly datagrams?: boolean
   readonly certificateEnds?: Date
-  /** How far its clock is ahead of the leader's, in milliseconds; negative: behind. Exact to about a second, and absent until it is known. */
+  /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
 }
 
-/** Why a task is where it is: one line for people, and for a pending task the count of nodes per reason (sums to `evaluated`). */
+/** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */
 export interface Why {
   readonly task: Task
   readonly text: string
@@ -147,21 +161,24 @@ export interface Status {
   readonly appliedIndex: number
   readonly quorum: { readonly voters: number; readonly reachable: number; readonly mayLose: number }
   readonly stale: boolean
-  /** What all managers understand: newer commands wait for the last of them to be upgraded. Left out by release 0.1.0, whose level is 1. */
+  /**
+   * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded. Release 0.1.0
+   * has level 1 and omits the field.
+   */
   readonly level?: number
 }
 
-/** The cluster's roots: who says who is who. */
+/** The cluster's root certificates. */
 export interface CertificateAuthority {
-  /** The newest first; that one issues. */
+  /** Newest first. The newest root issues new certificates. */
   readonly roots: readonly {
     /** SHA-256 of the certificate, in hex: what join tokens pin. */
     readonly digest: string
-    /** `retired`: what it issued is good for nothing but asking for a new certificate. */
+    /** Certificates issued by a `retired` root are accepted only for renewal. */
     readonly state: 'trusted' | 'retired'
     readonly notAfter: Date
   }[]
-  /** During a rotation: nodes that are up and still show a certificate of the old root. */
+  /** During a rotation, the live nodes that still use a certificate from the old root. */
   readonly waitingFor: readonly string[]
 }
 
@@ -171,26 +188,26 @@ export interface LogLine {
   readonly stream: 'stdout' | 'stderr'
   readonly at: Date
   readonly text: string
-  /** The line as the task wrote it; only where that is not UTF-8, and `text` has U+FFFD in place of some bytes. */
+  /** The raw line. Present only if it is not valid UTF-8, in which case `text` has U+FFFD in place of the invalid bytes. */
   readonly bytes?: Uint8Array
-  /** The task's line is longer than 16 KiB and goes on in the next one of the same task and stream. */
+  /** The line is longer than 16 KiB and continues in the next `LogLine` of the same task and stream. */
   readonly continues?: true
 }
 
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
-/** A key as a watch tells of it. Keys keep no dates: both say when the change was made, of `was` too. */
+/** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
 export interface KeyObject extends Meta {
-  /** Absent where a manager of the first release tells the change. */
+  /** Absent if the change comes from a manager of release 0.1.0. */
   readonly value?: Uint8Array
 }
 
 /**
- * Of a key, `object` and `was` are a `KeyObject`.
+ * For the kind `kv`, `object` and `was` are of type `KeyObject`.
  *
- * `version` says how far you have come: handled up to this one, a watch with `since: version` goes on with the next change, at any
- * manager. One command may change many objects; the last change you hear of it has the command's version, those before it lie a little
- * below, between two integers. The object's own is `object.version`: that is the one to write against.
+ * `version` is your position in the stream. A watch with `since: version` resumes at the next change, on any manager. One
+ * command may change many objects. Its last change has the command's version, and its earlier changes have slightly lower,
+ * fractional versions. For conditional writes, use `object.version`.
  */
 export type Change =
   | {
@@ -203,15 +220,15 @@ export type Change =
   | { readonly type: 'removed'; readonly kind: Kind; readonly version: Version; readonly was: Meta }
   /** Nothing new, still connected; at least every 10 s while the cluster has a leader. */
   | { readonly type: 'mark'; readonly version: Version }
-  /** You were too slow or `since` is gone: list again, then go on. */
+  /** The reader was too slow, or `since` is too old. List the objects again, then keep reading. */
   | { readonly type: 'resync'; readonly version: Version }
 
 export interface WatchOptions {
-  /** Only these; default all. */
+  /** The kinds of object to watch. Default: all. */
   readonly kinds?: readonly Kind[]
   /**
-   * What came after this version: of a list, or of the last change, mark or resync you handled of a watch of the same kinds. Nothing is
-   * left out and nothing told twice; where that can no longer be, a `resync` says so. Default what comes from now on.
+   * Starts after this version, taken from a list or from the last handled event of a watch with the same kinds. No change is
+   * skipped or repeated. If that is no longer possible, the watch yields `resync`. Default: start now.
    */
   readonly since?: Version
   readonly signal?: AbortSignal
@@ -227,13 +244,13 @@ export interface Progress {
     readonly node: string | undefined
     readonly why: string
   }[]
-  /** Tasks that are to end, and whose processes may still run; absent when there are none. */
+  /** Tasks that should stop but whose processes may still run. Absent if there are none. */
   readonly ending?: readonly TaskRest[]
-  /** The same on nodes that are down: nobody can say whether they run, and nothing waits for them. Absent when there are none. */
+  /** Like `ending`, but on nodes that are down. Their state is unknown, and they are not waited for. Absent if there are none. */
   readonly away?: readonly TaskRest[]
 }
 
-/** What is left of a task that is to end. */
+/** A task that should stop but has not ended yet. */
 export interface TaskRest {
   /** Task id. */
   readonly task: string
@@ -246,25 +263,26 @@ export interface TaskRest {
 
 /** What `follow` waits for. */
 export type Goal =
-  /** Every slot of a service runs its present spec, and what was to stop has ended. */
+  /** Every slot of the service runs the current spec, and all obsolete tasks have ended. */
   | { readonly type: 'converged'; readonly service: string }
-  /** Every process of a removed service has ended. By id: another service may have its name by now. */
+  /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }
   /** Every process on a drained node has ended. */
   | { readonly type: 'drained'; readonly node: string }
 
 export interface FollowOptions {
   readonly signal?: AbortSignal
-  /** For each goal, in milliseconds. Default: a minute without progress, and an hour at most. */
+  /** The timeout for each goal. Default: a minute without progress, and an hour at most. */
   readonly timeoutMs?: number
   /**
-   * How long tasks must have run before a service counts as converged, in milliseconds. Default 5,000, as long as a rolling update watches
+   * How long tasks must have run before a service counts as converged, in milliseconds. Default 5,000, as long as a rolling
+   * update watches
    * them, or a third of `timeoutMs` if that is less.
    */
   readonly monitorMs?: number
 }
 
-/** News of one goal. Each goal ends with `reached` or `failed`, once. */
+/** An update on one goal. Each goal ends with exactly one `reached` or `failed`. */
 export type Followed =
   | { readonly goal: Goal; readonly state: 'under way' | 'reached'; readonly progress: Progress }
   /** `progress` is the last that was seen, if any. */
@@ -277,30 +295,33 @@ export interface Filter {
 
 export interface Services {
   create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
-  /** By name, id, or a beginning of the id (six characters or more) that only it has. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Service>
   list(filter?: Filter, o?: Call): Promise<List<Service>>
   remove(ref: string, o?: WaitingCall): Promise<void>
-  /** Reads, calls `change`, writes; again if someone else wrote the spec meanwhile. */
+  /** Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently. */
   update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
-  /** One try against the version you saw. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
+  /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
   replace(ref: string, spec: ServiceSpec, version: Version, o?: WaitingCall): Promise<Service>
-  /** A service that used up its restart attempts gets new ones with this, as with `update` and `replace`, also where nothing changes. */
+  /** Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes. */
   scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
-  /** Replaces every task by the rules of a rolling update, and starts what had ended or given up. */
+  /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
   /**
-   * Yields progress and ends when every slot runs the current spec and has stayed up for `monitorMs`, and what was to stop has ended.
+   * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
    * `Cluster.follow` does the same for several services at once.
    * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
    */
   converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
-  /** Where its running tasks answer, as the leader sees it. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key) */
+  /**
+   * The addresses of the service's running tasks, as known to the leader.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)
+   */
   endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
 }
 
-/** A value that only tasks can read, and only where a service's spec names it. The value itself is never shown again. */
+/** A value that only the tasks of services that reference it can read. The API never returns the value. */
 export interface Secret extends Meta {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -320,16 +341,16 @@ export type ConfigSpec = PayloadSpec
 export interface Secrets {
   /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
   create(spec: SecretSpec, o?: Call): Promise<Secret>
-  /** By name, id, or a beginning of the id (six characters or more) that only it has. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Secret>
   list(filter?: Filter, o?: Call): Promise<List<Secret>>
-  /** Sets labels; null removes one. The value never changes: give another value another name. */
+  /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>
   /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them */
   remove(ref: string, o?: Call): Promise<void>
 }
 
-/** A value that lies open: tasks are given it where a service's spec names it, and who operates the cluster may read it. */
+/** A non-secret value for the tasks of services that reference it. Operators can read it back. */
 export interface Config extends Meta {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -343,11 +364,17 @@ export interface ConfigWithData extends Config {
 export interface Configs {
   /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
   create(spec: ConfigSpec, o?: Call): Promise<Config>
-  /** By name, id, or a beginning of the id (six characters or more) that only it has. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN */
+  /**
+   * Looks up by name, id or unique id prefix of at least six characters.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN
+   */
   get(ref: string, o?: Call): Promise<ConfigWithData>
-  /** Without their data. @throws ERR_SKEIN_FORBIDDEN */
+  /** Lists configs without their data. @throws ERR_SKEIN_FORBIDDEN */
   list(filter?: Filter, o?: Call): Promise<List<Config>>
-  /** Sets labels; null removes one. The data never change: give other data another name. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
+  /**
+   * Sets labels; null removes a label. The data is immutable, so new data needs a new config.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN
+   */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Config>
   /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
   remove(ref: string, o?: Call): Promise<void>
@@ -365,16 +392,19 @@ export interface NetworkSpec {
 }
 
 export interface Networks {
-  /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (1,000 networks are there), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
+  /**
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (over 1,000 networks), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a
+   * worker's key)
+   */
   create(spec: NetworkSpec, o?: Call): Promise<Network>
-  /** By name, id, or a beginning of the id (six characters or more) that only it has. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Network>
   list(filter?: Filter, o?: Call): Promise<List<Network>>
   /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default` */
   remove(ref: string, o?: Call): Promise<void>
 }
 
-/** Where a running task answers, as its node says. */
+/** The address of a running task, as reported by its node. */
 export interface Endpoint {
   /** Task id. */
   readonly task: string
@@ -385,19 +415,19 @@ export interface Endpoint {
   readonly slot: number
   /** Node id. */
   readonly node: string
-  /** Names of the networks it is seen on, ascending. */
+  /** The sorted names of the networks on which the endpoint is visible. */
   readonly networks: readonly string[]
   /** The node's host, as the node advertises itself. */
   readonly host: string
   /** The TCP port in the task's environment variable PORT, if there is one. */
   readonly ports: readonly number[]
-  /** `draining`: it is to stop. */
+  /** `draining`: the task is stopping. */
   readonly state: 'ready' | 'draining'
-  /** Whether new connections may go there: it is ready, and its node is alive by the word of the members. */
+  /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */
   readonly eligible: boolean
 }
 
-/** What an endpoint was when last told, and what it is now; steps in between are one change. */
+/** An endpoint as last delivered and as it is now. Intermediate changes are merged. */
 export interface EndpointChange {
   readonly prev: Endpoint | undefined
   readonly next: Endpoint | undefined
@@ -411,18 +441,21 @@ export interface EndpointFilter {
 }
 
 /**
- * Where services answer, from this process's own memory: nobody is asked, and what was last known stays while managers are away. A
- * worker sees the networks that its own tasks are on, a manager all of them.
+ * Service endpoints, read from this process's memory without a network call. The last known state stays available while managers
+ * are unreachable. A worker sees the networks of its own tasks. A manager sees all networks.
  */
 export interface Endpoints {
-  /** As it is now; by service, then slot. */
+  /** The current endpoints, ordered by service and slot. */
   list(filter?: EndpointFilter): readonly Endpoint[]
-  /** First what there is, then what changed since this reader last heard, however slow it is. Ends with the signal, or when the peer stops. */
+  /**
+   * Yields the current endpoints, then the changes since the previous read, however slow the reader is. Ends when the signal
+   * aborts or the peer stops.
+   */
   watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
 }
 
 export interface Tasks {
-  /** By id, a beginning of it, or `service.slot` (its newest attempt). */
+  /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
   list(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<List<Task>>
   why(ref: string, o?: Call): Promise<Why>
@@ -432,65 +465,75 @@ export interface Tasks {
 export interface Nodes {
   get(ref: string, o?: Call): Promise<Node>
   list(o?: Call): Promise<List<Node>>
-  /** Moves its tasks elsewhere and gives it no new ones. With `wait` it returns once their processes here have ended. */
+  /** Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended. */
   drain(ref: string, o?: WaitingCall): Promise<Node>
-  /** Gives it no new tasks; those that run stay. */
+  /** Assigns the node no new tasks. Running tasks stay. */
   pause(ref: string, o?: Call): Promise<Node>
-  /** Gives it tasks again. @throws ERR_SKEIN_FORBIDDEN (a worker's key, unless that same key had paused or drained its node) */
+  /**
+   * Lets the node receive tasks again.
+   * @throws ERR_SKEIN_FORBIDDEN (a worker's key, unless that same key had paused or drained its node)
+   */
   activate(ref: string, o?: Call): Promise<Node>
-  /** Sets labels; null removes one. @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB with what is said of all other nodes) */
+  /**
+   * Sets labels; null removes a label.
+   * @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB of data for all nodes together)
+   */
   label(ref: string, labels: Readonly<Record<string, string | null>>, o?: Call): Promise<Node>
   /**
-   * Makes a manager of a worker: its process, its tasks and its name stay. It votes once it has caught up; until it is a manager at
-   * all, `becoming` says so. Of a manager it takes back a demotion that is under way, and else changes nothing.
-   * @throws ERR_SKEIN_PRECONDITION while the node is down, or when it listens nowhere
+   * Promotes a worker to manager. The node keeps its process, tasks and name, and votes once it has caught up. `becoming` is set
+   * until the role has changed. On a manager, the call only cancels a pending demotion.
+   * @throws ERR_SKEIN_PRECONDITION if the node is down or has no listen address
    */
   promote(ref: string, o?: Call): Promise<Node>
   /**
-   * Makes a worker of a manager: it hands leadership over, leaves raft, forgets the cluster's records and keys, and goes on with its tasks.
+   * Demotes a manager to worker. The node transfers leadership, leaves Raft and deletes the cluster's records and keys. Its
+   * tasks keep running.
    * @throws ERR_SKEIN_PRECONDITION for the last manager, and while too few others answer to keep the quorum
    */
   demote(ref: string, o?: Call): Promise<Node>
   /**
-   * Forgets a node for ever. A manager leaves raft first, which takes a majority of the managers.
-   * @throws ERR_SKEIN_PRECONDITION unless it is down or `force`; when it would cost the quorum; or when raft has not let a manager go in time:
-   * it is on its way to be a worker then, and still to be removed
+   * Removes a node permanently. A manager leaves Raft first, which needs a majority of the managers.
+   * @throws ERR_SKEIN_PRECONDITION if the node is up and `force` is not set, if quorum would be lost, or if a manager did not
+   * leave Raft in time. In the last case the demotion continues, and the removal must be repeated.
    */
   remove(ref: string, o?: Call & { readonly force?: boolean }): Promise<void>
 }
 
 export interface KV {
-  /** @throws ERR_SKEIN_NO_QUORUM unless `stale`: then the asked manager's own value, however old */
+  /** With `stale`, returns the contacted manager's local value, however old. @throws ERR_SKEIN_NO_QUORUM unless `stale` is set */
   get(
     key: string,
     o?: Call & { readonly stale?: boolean },
   ): Promise<{ readonly value: Uint8Array; readonly version: Version } | undefined>
   /** @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold */
   put(key: string, value: Uint8Array | string, o?: Call & { readonly ifVersion?: Version | 'absent' }): Promise<Version>
-  /** @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold, also where there is no such key any more */
+  /** @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists */
   delete(key: string, o?: Call & { readonly ifVersion?: Version }): Promise<void>
-  /** By key. What is more than a MiB comes in several reads: each key as it was at one time since the call, not all at the same; `deadlineMs` is for each of them. */
+  /**
+   * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
+   * new as the call. `deadlineMs` applies to each read.
+   */
   list(prefix: string, o?: Call): AsyncIterable<{ readonly key: string; readonly value: Uint8Array; readonly version: Version }>
 }
 
 export interface Tokens {
-  /** Revokes this role's join token and makes another; answers with the new join string. Whoever has joined stays. */
+  /** Replaces this role's join token and returns the new join string. Existing members are not affected. */
   rotate(role: NodeRole, o?: Call): Promise<string>
 }
 
 export interface Authority {
   show(o?: Call): Promise<CertificateAuthority>
   /**
-   * Makes a new root; nodes renew by themselves, and the old one is retired once all that are up have. The manager's join string (or founding
-   * token) ends at once, and so does every client that operates the cluster, this one too. Who is to go on takes the next string from a
-   * manager: `peer.invite('manager')`, or `skein invite manager` on its machine.
+   * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The
+   * manager join string (or founding token) and all operator clients, including this client, lose access at once. Get the new
+   * string on a manager, with `peer.invite('manager')` or `skein invite manager`.
    * @throws ERR_SKEIN_PRECONDITION while a rotation is under way
    */
   rotate(o?: Call): Promise<CertificateAuthority>
 }
 
 export interface BackupOptions {
-  /** Opens the backup again; nothing else does. Not empty. */
+  /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
   readonly signal?: AbortSignal
 }
@@ -505,25 +548,27 @@ export interface Cluster {
   readonly networks: Networks
   readonly kv: KV
   /**
-   * What changes from now on, or after `since`. Goes on with another manager when one is lost or cut off from the leader, and waits
-   * while there is none, however long: it ends when `signal` fires, or the peer or client stops.
+   * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
+   * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
    */
   watch(o?: WatchOptions): AsyncIterable<Change>
   /**
-   * Follows several changes until each is done or has failed, over one watch. Yields what becomes of each, and ends after the last.
-   * A goal that fails is yielded as `failed` and hides none of the others. @throws ERR_SKEIN_ABORTED
+   * Yields the progress of several goals, using one watch, until each is reached or has failed. A failed goal is yielded as
+   * `failed` and does not affect the others.
+   * @throws ERR_SKEIN_ABORTED
    */
   follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
-  /** Of the cluster as the asked peer sees it. */
+  /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next machine. */
   invite(role: NodeRole, o?: Call): Promise<string>
   readonly tokens: Tokens
   readonly ca: Authority
   /**
-   * The cluster as it is now, as the bytes of one sealed file: `writeBackup` writes it, `restoreBackup` founds a cluster from it. What is in it
-   * and what is not: docs/backup.md. The passphrase itself is sent nowhere. Iterate it once.
-   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older release), ERR_SKEIN_ABORTED
+   * Streams the cluster's current state as one encrypted file. `writeBackup` saves the file, and `restoreBackup` founds a
+   * cluster from it. See docs/backup.md for the contents. The passphrase never leaves this process. Iterate only once.
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older
+   * release), ERR_SKEIN_ABORTED
    */
   backup(o: BackupOptions): AsyncIterable<Uint8Array>
 }

@@ -1,9 +1,9 @@
-/** What a worker says of itself in gossip: rows that only it writes. They are hints with an age; decisions stand in raft. */
+/** The gossip rows that a worker publishes about itself. They are hints and may be stale. Decisions are recorded in Raft. */
 import type { TaskState } from '../model/task.js'
 import { boolean, integer, natural, number, object, oneOf, optional, type Reader, refine, string } from '../wire/decode.js'
 import { reportedStates, type TaskReport } from './session.js'
 
-/** The scope every manager holds, and workers tell their own rows to. */
+/** The gossip scope that every manager replicates and to which workers send their rows. */
 export const managersScope = 'managers'
 export const taskTable = 'tasks'
 export const loadTable = 'load'
@@ -15,29 +15,29 @@ export interface TaskRow {
   readonly exitCode?: number
 }
 
-/** A statement of load comes at least this often: by it others know that the last one is not stale. */
+/** Nodes report their load at least this often, so that readers can detect a stale report. */
 export const loadPeriodMs = 60_000
 
-/** What a node knows of itself that matters before a peer is stopped. Release 0.1.0 sends none of it, and ignores it. */
+/** Health data that an operator checks before stopping a peer. Release 0.1.0 neither sends nor reads it. */
 export interface OwnHealth {
-  /** Free bytes of the disk with its directory. Absent: it keeps nothing on disk, or the system does not say. */
+  /** Free bytes on the data directory's disk. Absent without a directory, or if the system does not report it. */
   readonly diskFreeBytes?: number
-  /** How long a write to the raft log takes with its sync: a moving average in whole milliseconds, rounded up. Managers only. */
+  /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
   readonly syncMs?: number
-  /** Whether datagrams pass between this node and others. Absent: it is told not to use them. */
+  /** Whether this node can exchange datagrams with other nodes. Absent if datagrams are disabled. */
   readonly datagrams?: boolean
-  /** When its certificate ends, in milliseconds since 1970. */
+  /** When the node's certificate expires, in milliseconds since 1970. */
   readonly certificateEndsMs?: number
 }
 
-/** How busy a node is, and how it is; one row a node, its key is ''. */
+/** A node's load and health. Each node has one row, with the key ''. */
 export interface LoadRow extends OwnHealth {
-  /** Goes up by one with each statement, so that one that repeats itself is heard as alive. */
+  /** Incremented with each report, so that a report with unchanged values still counts as fresh. */
   readonly count: number
   /** Used part of the machine's CPU, 0..1, a moving average. */
   readonly cpu: number
   readonly memoryFreeBytes: number
-  /** What no task reserves. */
+  /** Capacity that no task has reserved. */
   readonly unreservedCpuNanos: number
   readonly unreservedMemoryBytes: number
   /** Tasks that have not ended. */
@@ -52,12 +52,12 @@ export interface LoadRow extends OwnHealth {
 const messageLengthMax = 300
 
 const reported = oneOf(...reportedStates)
-/** What a worker says beyond that goes into no record. */
+/** The reader truncates too, so that an overlong message from a worker is never stored. */
 const shortened = refine(string, (message) => message.slice(0, messageLengthMax))
 
 export const readTaskRow = object({ state: reported, message: shortened, exitCode: optional(integer) }) as Reader<TaskRow>
 
-/** The latest moment that a `Date` can hold (ECMAScript, section "Time Values"): a later one would be no date. */
+/** The largest valid `Date` value (ECMAScript, section "Time Values"). */
 const latestMs = 8.64e15
 const moment = refine(natural, (ms) => Math.min(ms, latestMs))
 
@@ -80,13 +80,13 @@ export function taskRowOf({ state, message, exitCode }: TaskReport): TaskRow {
   return { state, message: message.slice(0, messageLengthMax), ...(exitCode !== undefined && { exitCode }) }
 }
 
-/** A manager's way to everybody's rows of one table. */
+/** A manager's view of one gossip table, with the rows of all nodes. */
 export interface Rows<T> {
   rows(): Iterable<{ readonly owner: string; readonly key: string; readonly value: T }>
-  /** Level-triggered: what a row was when last told, and is now. Ends with the signal. */
+  /** Yields the current value of rows that changed since the previous read. Ends when the signal aborts. */
   watch(
     signal: AbortSignal,
   ): AsyncIterable<readonly { readonly owner: string; readonly key: string; readonly next: T | undefined }[]>
-  /** Milliseconds since the owner last said something new, by our own clock; undefined: never. */
+  /** Milliseconds on the local clock since the owner's last update. Undefined if there was no update. */
   ageMs(owner: string): number | undefined
 }

@@ -1,7 +1,7 @@
 import { SkeinError } from './errors.js'
 
 /**
- * Waits for `work`, but no longer than until `signal` fires; what `work` does after that is nobody's concern.
+ * Waits for `work` until `signal` aborts. The work is not cancelled, and a later result is ignored.
  * @throws {SkeinError} ERR_SKEIN_ABORTED (its cause is the signal's reason), or what `work` rejects with
  */
 export function abortable<T>(work: Promise<T>, signal: AbortSignal, what: string): Promise<T> {

@@ -1,4 +1,4 @@
-/** So much at once and so much a second, of something that others can cause without end. */
+/** A token bucket with a burst size and a rate per second. Limits work that other peers can trigger without bound. */
 export class Allowance {
   readonly #atOnce: number
   readonly #perMs: number
@@ -11,7 +11,7 @@ export class Allowance {
     this.#left = atOnce
   }
 
-  /** Takes one; false when there is none. */
+  /** Takes a token. Returns false if the bucket is empty. */
   take(nowMs: number): boolean {
     this.#left = Math.min(this.#atOnce, this.#left + (nowMs - this.#filledMs) * this.#perMs)
     this.#filledMs = nowMs

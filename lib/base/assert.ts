@@ -1,9 +1,9 @@
-/** A claim about our own code turned out false. Stops this peer, never the host process. */
+/** An internal invariant was violated. This error stops the peer, never the host process. */
 export class SkeinBug extends Error {
   override readonly name = 'SkeinBug'
 }
 
-/** Asserts a claim about our own code; stays on in production. @throws {SkeinBug} */
+/** Asserts an internal invariant, also in production. @throws {SkeinBug} */
 export function assert(claim: boolean, words: string): asserts claim {
   if (!claim) throw new SkeinBug(words)
 }

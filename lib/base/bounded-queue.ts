@@ -3,7 +3,7 @@ import { assert } from './assert.js'
 /** What happens to a push when the queue is full: the newest is refused, or the oldest is dropped. */
 export type Overflow = 'refuse' | 'drop-oldest'
 
-/** FIFO with a bound; `push` says whether the item was kept and `dropped` counts what was lost. */
+/** A bounded FIFO queue. `push` returns whether the item was kept, and `dropped` counts the lost items. */
 export class BoundedQueue<T> {
   readonly #limit: number
   readonly #overflow: Overflow
@@ -21,7 +21,6 @@ export class BoundedQueue<T> {
     return this.#items.length - this.#head
   }
 
-  /** What `shift` would take. */
   peek(): T | undefined {
     return this.#items[this.#head]
   }
@@ -39,7 +38,7 @@ export class BoundedQueue<T> {
   shift(): T | undefined {
     if (this.size === 0) return undefined
     const item = this.#items[this.#head++]
-    // Compacting at half keeps shift amortised O(1) without holding on to what was taken.
+    // Compacting at half keeps `shift` amortised O(1) and releases the consumed items.
     if (this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head)
       this.#head = 0

@@ -3,7 +3,6 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Math.sign(Buffer.compare(a, b))
 }
 
-/** One array of all parts. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat(parts)
 }

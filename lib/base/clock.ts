@@ -1,13 +1,13 @@
-/** The longest wait Node's timers know; one that is to take longer takes no time at all. */
+/** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 export const timerMaxMs = 2 ** 31 - 1
 
-/** Time as a parameter. Milliseconds; `now` is monotonic, of this process, and never compared between peers. */
+/** An injectable clock, in milliseconds. `now` is monotonic and local to this process. Never compare it between peers. */
 export interface Clock {
   now(): number
   /** Milliseconds since 1970; only for people to read and for records stamped by the leader. */
   wallMs(): number
-  /** Runs `act` once after `delayMs`; the returned function cancels it, any number of times. */
+  /** Runs `act` once after `delayMs`. Returns an idempotent cancel function. */
   after(delayMs: number, act: () => void): () => void
-  /** Runs `act` every `periodMs`; the returned function cancels it, any number of times. */
+  /** Runs `act` every `periodMs`. Returns an idempotent cancel function. */
   every(periodMs: number, act: () => void): () => void
 }

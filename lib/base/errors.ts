@@ -1,6 +1,6 @@
 /**
- * Every error code of skein with what its caller needs next. "No" and "I do not know" are different codes.
- * Documented once, here; `docs/errors.md` is checked against this table.
+ * Every error code of skein with the type of its `detail`. A definite failure and an unknown outcome have different codes.
+ * `docs/errors.md` is generated from these comments. `retry.ts` lists the codes that may be retried.
  */
 export interface ErrorDetail {
   /** An option is missing, unknown, of a wrong type or out of range; the message names it and the remedy. */
@@ -9,7 +9,7 @@ export interface ErrorDetail {
   ERR_SKEIN_INVALID_SPEC: { readonly path: string; readonly got?: unknown }
   /** A stack file could not be read, parsed or understood. */
   ERR_SKEIN_INVALID_STACK: { readonly file: string; readonly path?: string; readonly line?: number }
-  /** No object has this name or id, nor an id that begins like this (six characters or more). */
+  /** No object has this name, id or id prefix (six characters or more). */
   ERR_SKEIN_NOT_FOUND: { readonly kind: string; readonly ref: string }
   /** The reference is a prefix of several ids. */
   ERR_SKEIN_AMBIGUOUS: { readonly kind: string; readonly ref: string; readonly candidates: readonly string[] }
@@ -25,17 +25,17 @@ export interface ErrorDetail {
   ERR_SKEIN_NO_QUORUM: { readonly voters: number; readonly reachable: number }
   /** The write may or may not have happened; a retry with the same `requestId` is safe, within the next 32,768 commands (`skein/raft`: 10,000). */
   ERR_SKEIN_OUTCOME_UNKNOWN: { readonly requestId: string }
-  /** Too much is under way; try again later, where it is said after `retryAfterMs`. */
+  /** Too many requests are in progress. Retry later, after `retryAfterMs` if it is set. */
   ERR_SKEIN_BUSY: { readonly limit: string; readonly retryAfterMs?: number }
-  /** The deadline passed before an answer came. Of a write it is said only where nothing was written; else it is ERR_SKEIN_OUTCOME_UNKNOWN. */
+  /** The deadline passed before an answer came. A write gets this code only if nothing was written, and otherwise ERR_SKEIN_OUTCOME_UNKNOWN. */
   ERR_SKEIN_TIMEOUT: { readonly what: string; readonly timeoutMs: number }
   /** The caller's signal was aborted. */
   ERR_SKEIN_ABORTED: { readonly what: string }
   /** The peer, link or runner is stopped or stopping. */
   ERR_SKEIN_STOPPED: { readonly what: string }
-  /** Nobody answers at the address. */
+  /** No peer answers at the address. */
   ERR_SKEIN_UNREACHABLE: { readonly address: string }
-  /** The link went down while an answer was awaited: what was asked may or may not have happened. */
+  /** The link went down before the answer arrived. The request may or may not have been executed. */
   ERR_SKEIN_LINK_LOST: { readonly node: string }
   /** The port to listen on is taken. */
   ERR_SKEIN_PORT_IN_USE: { readonly address: string }
@@ -45,15 +45,15 @@ export interface ErrorDetail {
   ERR_SKEIN_DIR_UNUSABLE: { readonly dir: string }
   /** The data directory, or the other end of a link, belongs to another cluster. */
   ERR_SKEIN_OTHER_CLUSTER: { readonly ours: string; readonly theirs: string }
-  /** A file under the data directory is damaged before its tail, or a backup was cut or changed; the message names file, offset and remedy. */
+  /** A file under the data directory is damaged before its tail, or a backup was truncated or modified; the message names file, offset and remedy. */
   ERR_SKEIN_CORRUPT: { readonly file: string; readonly offset?: number }
-  /** Writing or syncing to disk failed; the peer stops rather than promise what it cannot keep. */
+  /** Writing or syncing to disk failed; the peer stops because it cannot guarantee durability. */
   ERR_SKEIN_STORAGE: { readonly file: string; readonly syscall?: string }
   /** The join token was refused by the cluster; `part` is what is wrong with it: revoked, role or secret. */
   ERR_SKEIN_BAD_JOIN_SECRET: { readonly address?: string; readonly part?: 'revoked' | 'role' | 'secret' }
   /** The join string is not of the form `skein://TOKEN@host:port[,host:port]`. */
   ERR_SKEIN_BAD_JOIN_STRING: { readonly part: string }
-  /** A certificate does not prove who the other end is, or who we are to it. */
+  /** The certificate of either end of a link was rejected. */
   ERR_SKEIN_BAD_CERTIFICATE: {
     readonly reason: 'malformed' | 'expired' | 'not-yet-valid' | 'unknown-root' | 'retired-root' | 'wrong-role' | 'missing'
   }
@@ -67,7 +67,7 @@ export interface ErrorDetail {
   ERR_SKEIN_REMOVED: { readonly node: string }
   /** Bytes from a peer or a disk do not decode; `path` says where. */
   ERR_SKEIN_BAD_MESSAGE: { readonly path: string }
-  /** A message, value or entry is over its bound. */
+  /** A message, value or entry exceeds its size limit. */
   ERR_SKEIN_TOO_LARGE: { readonly what: string; readonly size: number; readonly limit: number }
   /** The other end does not know this verb. */
   ERR_SKEIN_UNKNOWN_METHOD: { readonly method: string }
@@ -79,9 +79,9 @@ export interface ErrorDetail {
   ERR_SKEIN_TASK_REJECTED: { readonly task: string }
   /** Slots used up their restart attempts; `task` is the failing one. */
   ERR_SKEIN_TASKS_EXHAUSTED: { readonly task: unknown }
-  /** What was waited for was not done in time: a task does not run, or a process has not ended. The change itself stays. */
+  /** The wait timed out because a task is not running or a process has not ended. The change is not undone. */
   ERR_SKEIN_NOT_CONVERGED: { readonly service: string; readonly running: number; readonly desired: number }
-  /** A raft conf change would be unsafe or is already under way. */
+  /** A Raft configuration change would be unsafe or is already under way. */
   ERR_SKEIN_CONF_CHANGE: { readonly what: string }
   /** The error happened on the other end and has no code of its own. */
   ERR_SKEIN_REMOTE: { readonly method: string }
@@ -111,7 +111,7 @@ export function isOneOf(error: unknown, codes: readonly ErrorCode[]): boolean {
   return codes.some((code) => isSkeinError(error, code))
 }
 
-/** The words of anything thrown. */
+/** The message of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

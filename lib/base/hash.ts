@@ -5,7 +5,7 @@ export function hashText(text: string, seed = 0x811c9dc5): number {
   return hash >>> 0
 }
 
-/** The finaliser of MurmurHash3: every bit of the input moves about half of the output's. */
+/** The finaliser of MurmurHash3. Each input bit flips about half of the output bits. */
 export function mix(value: number): number {
   let hash = value
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

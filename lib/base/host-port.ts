@@ -1,4 +1,3 @@
-/** Where something listens. */
 export interface HostPort {
   readonly host: string
   readonly port: number
@@ -6,7 +5,7 @@ export interface HostPort {
 
 const form = /^(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/@[\],]+)):(\d{1,5})$/
 
-/** Reads `host:port` or `[ipv6]:port`; undefined when the text is something else. Port 0 is read: whether it makes sense is the caller's to say. */
+/** Parses `host:port` or `[ipv6]:port`. Returns undefined for other text. Port 0 is accepted, so callers must check for it. */
 export function parseHostPort(text: string): HostPort | undefined {
   const [, six, host = six, digits] = form.exec(text) ?? []
   const port = Number(digits)

@@ -12,7 +12,7 @@ export type ClusterId = Brand<string, 'ClusterId'>
 const alphabet = '0123456789abcdefghijklmnopqrstuvwxyz'
 const idForm = /^[0-9a-z]{12}$/
 
-/** 12 characters of [0-9a-z]: 62 bits, enough that ids made apart never meet. */
+/** 12 characters of [0-9a-z]. With 62 bits, collisions between independently generated ids are negligible. */
 export function makeId(random: Random): string {
   let id = ''
   while (id.length < 12) id += alphabet[Math.floor(random() * alphabet.length)]

@@ -1,5 +1,6 @@
 /**
- * base: words every file uses: asserts, errors, ids, clock, chance, bytes. Each file is imported by itself; here is what the package exports.
+ * base: shared primitives for asserts, errors, retries, ids, time, randomness and bytes. Internal code imports each file
+ * directly. This file lists the package's exports.
  *
  * May import: nothing. Must never know: that this is a cluster.
  * @module

@@ -1,4 +1,4 @@
-/** Where runners say what they carry out; pino's argument order. Cores never log. */
+/** A logger with pino's argument order. Only runners log; cores never do. */
 export interface Logger {
   debug(o: object, msg: string): void
   info(o: object, msg: string): void

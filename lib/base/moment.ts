@@ -1,6 +1,6 @@
 import type { Clock } from './clock.js'
 
-/** A moment by both clocks of a machine: while it is suspended the monotonic one may stand still, and the wall's may be set back. */
+/** A reading of both clocks. The monotonic clock may stop during suspend, and the wall clock may be set back. */
 export interface Moment {
   readonly nowMs: number
   readonly wallMs: number
@@ -10,7 +10,7 @@ export function momentOf(clock: Pick<Clock, 'now' | 'wallMs'>): Moment {
   return { nowMs: clock.now(), wallMs: clock.wallMs() }
 }
 
-/** Milliseconds since then, by whichever clock says more: never too few for a sleep, too many when somebody set the wall's ahead. */
+/** The larger elapsed time of the two clocks. It includes a suspend, but is too large if the wall clock was set forward. */
 export function sinceMs(then: Moment, now: Moment): number {
   return Math.max(now.nowMs - then.nowMs, now.wallMs - then.wallMs)
 }

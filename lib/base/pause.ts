@@ -1,6 +1,6 @@
 import type { Clock } from './clock.js'
 
-/** Resolves after `ms`, or as soon as the signal fires; at once when it has fired. Who waits looks at the signal afterwards. */
+/** Resolves after `ms`, or as soon as the signal is aborted. Never rejects, so the caller must check the signal. */
 export function pause(clock: Pick<Clock, 'after'>, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) {

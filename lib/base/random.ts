@@ -1,4 +1,4 @@
-/** Chance as a parameter: uniform in [0, 1). */
+/** An injectable source of random numbers, uniform in [0, 1). */
 export type Random = () => number
 
 /** A small seeded generator (mulberry32): the same seed gives the same run, on every machine. */

@@ -1,7 +1,7 @@
-/** Many things done over and over by few timers: to be woken costs a process more than doing most of them. */
+/** Runs many periodic callbacks on a few shared timers. Waking the process costs more than most callbacks do. */
 import type { Clock } from './clock.js'
 
-/** Of one round: done in one turn, they hold the thread for about a millisecond. */
+/** Callbacks per timer. This many block the event loop for about a millisecond. */
 const roundMax = 64
 
 interface Round {
@@ -14,13 +14,12 @@ export class Rounds {
   readonly #periodMs: number
   readonly #rounds = new Set<Round>()
 
-  /** @param periodMs milliseconds between two turns of the same one */
   constructor(clock: Clock, periodMs: number) {
     this.#clock = clock
     this.#periodMs = periodMs
   }
 
-  /** Calls `act` every period, for the first time within one, with when that was due; returns how to end it. */
+  /** Calls `act` with its due time every period, starting within one period. Returns a cancel function. */
   add(act: (dueMs: number) => void): () => void {
     const round = [...this.#rounds].find(({ acts }) => acts.size < roundMax) ?? this.#begin()
     round.acts.add(act)
@@ -36,7 +35,7 @@ export class Rounds {
     let dueMs = this.#clock.now() + this.#periodMs
     const cancel = this.#clock.every(this.#periodMs, () => {
       const wasDueMs = dueMs
-      // One of them may end itself, or another.
+      // A callback may cancel itself or another callback.
       for (const act of [...acts]) if (acts.has(act)) act(wasDueMs)
       dueMs = this.#clock.now() + this.#periodMs
     })

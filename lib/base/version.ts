@@ -2,7 +2,7 @@
 export const releaseVersion = '0.3.0'
 
 /**
- * Counts the changes to what peers of one cluster exchange and replicate: release 0.1.0 understands level 1. Two ends of a link agree on
- * the lower of their levels, and a cluster uses what all its managers understand (`model/level`).
+ * The feature level, which rises when messages or replicated data change. Release 0.1.0 has level 1. A link uses the lower level
+ * of its two ends. A cluster uses the level that all its managers support (`model/level`).
  */
 export const releaseLevel = 3

@@ -36,16 +36,16 @@ import type { RaftLinks } from './replica/raft-links.js'
 import { openReplica, type Replica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
 
-/** Election timeouts a call waits for a leader: an election with a split vote or two fits in. */
+/** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
 const leaderWaitElections = 5
-/** ... after which a manager without one looks whether others know it. */
+/** After this many election timeouts without a leader, a manager checks whether the other managers know one. */
 const cutOffElections = 2
-/** Before the first records of a cluster are written again. */
+/** The delay before retrying the write of a new cluster's initial records. */
 const foundAgainMs = 500
-/** A newcomer and a client wait a little longer for their answer. */
+/** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
-/** What a manager runs: raft and the replicated tables always, the duties only while it leads. */
+/** A manager always runs Raft and the replicated tables. It runs the duties only while it leads. */
 export class Manager {
   readonly control: ControlServer
   readonly store: Store
@@ -59,13 +59,13 @@ export class Manager {
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
   #reconciler: Reconciler | undefined
-  /** Ends when this manager's leadership does; what hangs on it (local sessions) then looks for the next leader. */
+  /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
   #changed: Deferred<void> = deferred()
   #leaderlessSinceMs: number | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
   #isStopped = false
-  /** Nodes whose process seems to have died, by what their links said last; a new term begins with it. */
+  /** Nodes whose last link was refused or reset, which suggests a dead process. Passed to the dispatcher of each new term. */
   readonly #dead = new Set<string>()
   readonly #failed: Deferred<unknown> = deferred<unknown>()
   #managersKnown: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
@@ -105,7 +105,7 @@ export class Manager {
     return new Manager(options, await openReplica(options))
   }
 
-  /** Begins to take part. Leadership, if it comes, comes later. */
+  /** Starts Raft and the links to the other managers. Does not wait for an election. */
   start(): void {
     this.#mesh.learn()
     for (const { raftId, id } of this.#founding?.members ?? []) this.links.learn(raftId, id)
@@ -141,7 +141,7 @@ export class Manager {
       void part.then((error) => {
         if (error === undefined) return
         this.#firstElection.stop()
-        void this.#endLeadership() // the others elect by now
+        void this.#endLeadership() // the other managers will elect a new leader
         this.#failed.resolve(error)
       })
     }
@@ -149,14 +149,14 @@ export class Manager {
     this.#firstElection.look()
   }
 
-  /** Calls back when another one leads, or nobody; of this manager once its duties run. */
+  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its duties run. */
   observeLeader(listener: (leader: string | undefined, term: number) => void): void {
     this.#leaderListeners.push(listener)
   }
 
   /**
-   * Ends the duties, hands leadership over if there is somebody, closes raft, then the store.
-   * @param next `never`: this manager keeps nothing and cannot come back, so it leaves raft as well
+   * Stops the duties, transfers leadership if possible, then closes Raft and the store.
+   * @param next `never` if this manager has no data directory. It cannot return, so it also leaves the Raft configuration.
    */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
@@ -172,7 +172,7 @@ export class Manager {
     await this.store.close()
   }
 
-  /** Whoever was told that this manager leads is told that it does not, before another one can lead. */
+  /** Notifies listeners that this manager no longer leads, before another manager can take over. */
   async #endLeadership(): Promise<void> {
     const wasLeading = this.#leadership.term !== undefined
     this.#endTerm()
@@ -181,7 +181,7 @@ export class Manager {
     await ended
   }
 
-  /** After `stop`, on a peer that goes on as a worker. */
+  /** Releases the links to other managers. Called after `stop` on a peer that continues as a worker. */
   release(): void {
     this.#mesh.release()
   }
@@ -204,7 +204,7 @@ export class Manager {
     return this.#term.signal
   }
 
-  /** The leader, if it can be asked: raft still names a dead one until the election timeout, its link is gone at once. */
+  /** The leader, if it is reachable. Raft reports a dead leader until the election timeout, but its link drops at once. */
   leaderNode(): string | undefined {
     if (this.#isStopped) return undefined
     const { leader } = this.raft.leadership()
@@ -215,7 +215,7 @@ export class Manager {
 
   managers(): readonly ManagerAddress[] {
     const view = this.store.view()
-    // Asked for every worker that registers, over all nodes: once per state of the tables is enough.
+    // Cached per version of the tables. Every worker registration needs this list, and building it scans all nodes.
     if (this.#managersKnown?.version !== view.version) {
       const known = [...view.nodes()].flatMap(({ id, role, address }) => (role === 'manager' ? [{ node: id, address }] : []))
       this.#managersKnown = { version: view.version, known }
@@ -224,7 +224,7 @@ export class Manager {
     return known.length > 0 ? known : this.#o.managers
   }
 
-  /** Node ids of those that vote, as far as their records are known here. */
+  /** The node ids of the voters, with '' for a voter whose node is not known here. */
   voters(): readonly string[] {
     return this.raft.status().conf.voters.map((id) => (id === this.#o.raftId ? this.#o.node : (this.links.nodeOf(id) ?? '')))
   }
@@ -235,28 +235,31 @@ export class Manager {
     throw this.#notLeader()
   }
 
-  /** The newcomers' desk while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
+  /** The join server while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
   joining(): JoinServer {
     if (this.leading) return this.#join
     throw this.#notLeader()
   }
 
-  /** The desk for clients' certificates and news of trust: any manager's, with or without a quorum. */
+  /** The parts of the join server that work on any manager, even without quorum. */
   get desk(): Pick<JoinServer, 'credential' | 'stopgap' | 'trust' | 'trustNews'> {
     return this.#join
   }
 
-  /** Resolves when the tables hold all that any leader had committed. @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_TIMEOUT */
+  /**
+   * Resolves when the tables include every write committed before the call.
+   * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_TIMEOUT
+   */
   async confirm(deadlineMs: number): Promise<void> {
     await this.raft.read({ deadlineMs })
   }
 
-  /** Whether this is the key of the node's latest certificate, or the one it asked for that with. */
+  /** True if this is the key of the node's latest certificate, or the key that requested that certificate. */
   isOnRecord(node: string, key: string): boolean {
     return isOnRecord(this.store.view(), node, key)
   }
 
-  /** Whether somebody who proved to be this may link here, with this agreed wire version. */
+  /** Returns the reason, if any, to refuse a link from this authenticated peer at the agreed wire version. */
   admit(identity: Identity, version: number): SkeinError | undefined {
     return admit(this.store.view(), identity, version)
   }
@@ -275,7 +278,7 @@ export class Manager {
     }
   }
 
-  /** It has known no leader for longer than most elections take, and reaches a majority all the same: others may know one. */
+  /** True if this manager reaches a majority but has had no leader for longer than most elections take. */
   get isCutOff(): boolean {
     const sinceMs = this.#leaderlessSinceMs
     const { clock, electionTicks, tickMs } = this.#o
@@ -294,7 +297,7 @@ export class Manager {
     return this.leaderNode()
   }
 
-  /** Waits, at most so long, until somebody can answer workers: this manager with its duties begun, or a leader it has a link to. */
+  /** Waits up to `waitMs` until workers can be served, either by this manager's duties or by a reachable leader. */
   async servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#o
     const endMs = clock.now() + waitMs
@@ -339,7 +342,7 @@ export class Manager {
     return { leader, conf: this.raft.status().conf, reachable: this.#reachable(), votersWanted }
   }
 
-  /** Voters that answer: on the leader those heard of late, elsewhere those with a live link. */
+  /** The reachable voters. The leader counts those that responded recently, and a follower those with a live link. */
   #reachable(): ReadonlySet<number> {
     const { conf, quorum, role, id } = this.raft.status()
     if (role === 'leader') return new Set(quorum.answering)
@@ -360,7 +363,7 @@ export class Manager {
     void this.#begin(term, this.#term.signal)
   }
 
-  /** The first records are written before anything else is done; slow disks may take longer than one try. Never rejects. */
+  /** Writes a new cluster's initial records, then starts the duties. A slow disk may need several attempts. Never rejects. */
   async #begin(term: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -369,7 +372,7 @@ export class Manager {
         return
       } catch (error) {
         this.#o.logger.error({ error: messageOf(error) }, 'the first records could not be written')
-        // Refused once, refused for ever: nobody may wait for a cluster that cannot begin.
+        // A retry cannot fix invalid records. Fail, so that callers do not wait for a cluster that cannot start.
         if (isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) return this.#failed.resolve(error)
         await pause(this.#o.clock, foundAgainMs, signal)
       }
@@ -405,7 +408,7 @@ export class Manager {
     })
     const reconciler = new Reconciler({
       view: () => this.store.view(),
-      // A key says nothing of what is to run, and may be written a thousand times a second.
+      // Key writes do not affect scheduling, and may happen a thousand times a second.
       onChange: (listener) =>
         this.store.onChange((changes) => {
           if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
@@ -441,7 +444,7 @@ export class Manager {
     ]
   }
 
-  /** Resolves when a majority has confirmed, since the call, that this manager leads in this term: a term has one leader. */
+  /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
   async #confirm(term: number): Promise<void> {
     await this.raft.read()
     if (this.#leadership.term !== term) throw this.#notLeader()
@@ -450,11 +453,11 @@ export class Manager {
   #startDispatcher(dispatcher: Dispatcher): void {
     dispatcher.start()
     for (const { identity } of this.#o.pool.links) void this.#join.seen(identity)
-    // Perhaps long ago: a refusal of then proves nothing now, and is looked for again.
+    // The evidence may be old. Report it as a reset, so that the dispatcher checks the node again.
     for (const node of this.#dead) dispatcher.linkDown(node, 'reset')
   }
 
-  /** A planner that throws is a bug of ours: the peer stops, loudly, and another manager leads. */
+  /** If a planner throws, that is a bug. The peer stops with the error, and another manager takes over. */
   #startReconciler(reconciler: Reconciler): void {
     reconciler.start()
     void reconciler.ended.then((error) => {
@@ -510,7 +513,7 @@ export class Manager {
       get leader() {
         return manager.leaderNode()
       },
-      leaderNews: (waitMs, signal) => this.newsWithin(waitMs, signal),
+      leaderChange: (waitMs, signal) => this.newsWithin(waitMs, signal),
       linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
       forward: (node, verb, params, head) => o.forward(node, verb, params, head),
       forwardStream: (node, verb, params, signal) => o.forwardStream(node, verb, params, signal),

@@ -12,7 +12,7 @@ import type { LinkPool } from '../overlay/transport/index.js'
 import type { Storage } from '../storage/index.js'
 import type { ControlWorld } from './control/world.js'
 
-/** The first records of a new cluster, written by its first leader. Everyone who founds it has the same. */
+/** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
 export interface Founding {
   readonly access: Access
   readonly members: readonly FoundingMember[]
@@ -27,7 +27,7 @@ export interface FoundingMember {
   readonly address: string
   readonly availability: Availability
   readonly labels: Readonly<Record<string, string>>
-  /** It has no directory. */
+  /** The member has no data directory. */
   readonly isEphemeral?: boolean
 }
 
@@ -35,34 +35,34 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly node: string
   readonly cluster: string
   readonly raftId: number
-  /** Opens and seals what managers keep: the log, snapshots, tables, and again what is secret in them. */
+  /** Encrypts the log and snapshots, and separately the secret values inside them. */
   readonly dataKey: Uint8Array
-  /** Only the very first peers of a cluster, until the first records are written. */
+  /** Set only on a cluster's founders, until the initial records are written. */
   readonly founding: Founding | undefined
-  /** Where the raft log lies; undefined: memory only. */
+  /** The directory of the Raft log. Undefined keeps the log in memory. */
   readonly raftDir: string | undefined
-  /** Applied state; its keys are the store's alone. */
+  /** Storage for the exclusive use of the store, which notes there how far the log was applied. */
   readonly storage: Storage
   readonly pool: LinkPool
-  /** Managers known from joining, before the own tables say so. */
+  /** The managers learned when joining. Used until the local tables list any. */
   readonly managers: readonly ManagerAddress[]
   readonly clock: Clock
   readonly random: Random
   readonly tickMs: number
   readonly electionTicks: number
-  /** Voters to keep among the managers while this one leads; undefined: all of them vote. */
+  /** The desired number of voters while this manager leads. Undefined means that all managers vote. */
   readonly votersWanted: number | undefined
   readonly logger: Logger
-  /** Who is alive by the word of many; undefined: only sessions and links tell. */
+  /** Liveness according to SWIM. If undefined, only sessions and links are used. */
   readonly membership: Membership | undefined
-  /** What workers say of their tasks besides, as every manager holds it. */
+  /** The task states that workers gossip to all managers, in addition to their session reports. */
   readonly rows: Rows<TaskRow>
-  /** How busy a node says it is; undefined: it did not lately. */
+  /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
-  /** This peer's own tasks' lines; others are asked over links. */
+  /** Reads the logs of a task on this peer. */
   localLogs(task: string, request: ControlStreams['logs'][0], signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
   /** Connects to an address and hangs up; never rejects. */
   readonly dial: NonNullable<DispatcherWorld['dial']>
-  /** Lines of a task on another node. */
+  /** Reads the logs of a task on another node. */
   readonly remoteLogs: ControlWorld['agentLogs']
 }

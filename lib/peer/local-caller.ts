@@ -7,28 +7,28 @@ import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { Rounds } from '../base/rounds.js'
 
-/** How often it is looked whether a watch has lost the leader with its manager. */
+/** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const lookEveryMs = 1_000
 const againMs = 50
 
 /** This peer as a manager. */
 export interface OwnManager {
   readonly control: ControlCaller
-  /** It has known no leader for a while, and reaches managers that may know one. */
+  /** This manager has had no leader for a while, but reaches managers that may know one. */
   readonly isCutOff: boolean
 }
 
 export interface OwnCallerWorld {
   readonly clock: Clock
-  /** While it is a manager that can answer. */
+  /** The local manager, if this peer currently runs one. */
   manager(): OwnManager | undefined
-  /** To any manager, over a link. */
+  /** Sends calls to any manager over a link. */
   readonly relay: ControlCaller
   /** Aborts when the peer stops. */
   readonly stopping: AbortSignal
 }
 
-/** Asks as the node itself, also on a manager: what it says so it may take back, and no operator's word. */
+/** Makes calls on behalf of the node, even on a manager. A node may undo its own changes, but not an operator's. */
 export function inNameOf(node: () => string, caller: ControlCaller): ControlCaller {
   return {
     call: (verb, params, head) => caller.call(verb, params, { ...head, by: node() }),
@@ -37,8 +37,8 @@ export function inNameOf(node: () => string, caller: ControlCaller): ControlCall
 }
 
 /**
- * How a peer's own app reaches the cluster: a manager's calls go straight to its control server, unless it is cut off from the leader
- * alone; a worker's go over a link.
+ * Routes the calls of the app that embeds this peer. A manager uses its own control server, unless it is cut off from the
+ * leader. A worker's calls go over a link.
  */
 export class OwnCaller implements ControlCaller {
   readonly #world: OwnCallerWorld
@@ -57,7 +57,7 @@ export class OwnCaller implements ControlCaller {
     try {
       return await own.control.call(verb, params, head)
     } catch (error) {
-      // With this the outcome is open: the leader had not answered when this peer ceased to manage.
+      // The outcome is unknown: this peer stopped being a manager before the leader answered.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       const mayGoOn =
         isLost || isSkeinError(error, 'ERR_SKEIN_STOPPED') || (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && own.isCutOff)
@@ -81,7 +81,7 @@ export class OwnCaller implements ControlCaller {
     else yield* this.#logs(params as ControlStreams['logs'][0], signal) as AsyncGenerator<ControlStreams[V][1]>
   }
 
-  /** Followed logs outlive the leader that gathers them. */
+  /** Followed logs resume after the leader that collects them is lost. */
   async *#logs(params: ControlStreams['logs'][0], signal: AbortSignal | undefined): AsyncGenerator<ControlStreams['logs'][1]> {
     const { stopping, clock } = this.#world
     const position = new LogPosition(params)
@@ -99,8 +99,8 @@ export class OwnCaller implements ControlCaller {
   }
 
   /**
-   * A watch outlives this peer's time as a worker or manager, and its sight of the leader: it goes on where it was, with whoever can tell
-   * more. As the only manager left this peer would find no other to ask.
+   * When this peer changes role or loses the leader, the watch resumes from its last version on the best source. That includes
+   * switching to the local manager, which may be the only manager left.
    */
   async *#watch(params: ControlStreams['watch'][0], signal: AbortSignal | undefined): AsyncGenerator<ControlStreams['watch'][1]> {
     const { stopping, clock } = this.#world
@@ -110,7 +110,7 @@ export class OwnCaller implements ControlCaller {
       const source = this.#source()
       const elsewhere = new AbortController()
       const release = this.#looks.add(() => this.#source() !== source && elsewhere.abort())
-      // Not left to the reader: one that went away between two changes never comes back to here.
+      // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {
         for await (const item of source.stream('watch', reached, AbortSignal.any([over, elsewhere.signal]))) {
@@ -123,7 +123,7 @@ export class OwnCaller implements ControlCaller {
         release()
         over.removeEventListener('abort', release)
       }
-      // A manager that stops is asked for a moment longer.
+      // A stopping manager remains the source for a moment, so wait before retrying.
       if (!elsewhere.signal.aborted) await pause(clock, againMs, over)
     }
   }

@@ -9,29 +9,29 @@ export type ChannelOrder = 'lossy' | 'ordered'
 
 export interface Channel {
   readonly name: string
-  /** On the wire; never reused for something else. */
+  /** The channel's number on the wire. Numbers are never reused. */
   readonly number: number
   readonly order: ChannelOrder
-  /** The largest message, whole; larger ones are refused by both ends. */
+  /** The size limit of a reassembled message. Both ends enforce it. */
   readonly maxBytes: number
 }
 
-/** Everything that shares one link. `sync` has its number, and nobody listens yet. */
+/** The channels multiplexed on one link. `sync` is reserved and has no receiver yet. */
 export const channels = {
   /** Handshake and keep-alive. */
   control: { name: 'control', number: 0, order: 'ordered', maxBytes: 32 * KiB },
   raft: { name: 'raft', number: 1, order: 'lossy', maxBytes: 16 * MiB },
   rpc: { name: 'rpc', number: 2, order: 'ordered', maxBytes: 16 * MiB },
-  /** Heartbeats of workers' sessions: calls as on `rpc`, and ahead of what waits there. */
+  /** Heartbeats of worker sessions. They work like `rpc` calls but overtake the `rpc` queue. */
   session: { name: 'session', number: 3, order: 'ordered', maxBytes: 4 * KiB },
   gossip: { name: 'gossip', number: 4, order: 'lossy', maxBytes: 64 * KiB },
   sync: { name: 'sync', number: 5, order: 'ordered', maxBytes: 1 * MiB },
   swim: { name: 'swim', number: 6, order: 'lossy', maxBytes: 64 * KiB },
-  /** Raft's appends, which may be large and keep their order: heartbeats and votes on `raft` pass them. */
+  /** Raft appends, which may be large and stay in order. Heartbeats and votes on `raft` overtake them. */
   appends: { name: 'appends', number: 7, order: 'lossy', maxBytes: 16 * MiB },
 } as const satisfies Readonly<Record<string, Channel>>
 
-/** Channels of single messages between members, that may be lost. */
+/** Channels for one-way messages between members. These messages may be lost. */
 export type MessageChannel = 'gossip' | 'swim'
 
 /** Channels of raft's frames. */

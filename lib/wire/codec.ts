@@ -4,9 +4,8 @@ import { messageOf, SkeinError } from '../base/errors.js'
 import { scan, type Tally } from './scan.js'
 
 /**
- * One configuration for every process: plain maps (no records whose structure two processes must share), `undefined`
- * keys left out, integers as numbers, bytes as `Uint8Array`, no classes. (A constant of its own because `skipValues` is
- * documented by msgpackr and missing from its types.)
+ * Every process uses the same configuration. Objects are plain maps, because msgpackr's records need state shared between
+ * processes. The options are a separate constant because `skipValues` is documented by msgpackr but missing from its types.
  */
 const options = {
   useRecords: false,
@@ -25,12 +24,12 @@ const options = {
 } as const
 
 const packr = new Packr(options)
-/** Small values share buffers of `bufferBytes`; msgpackr would go on with buffers as large as the largest value ever was. */
+/** Small values share buffers of this size. By default, msgpackr keeps allocating buffers sized for its largest value so far. */
 const bufferBytes = 8192
 const sharedBytesMax = 65_536
 
 /**
- * Bytes of a plain value: null, booleans, numbers, strings, dates, `Uint8Array`, arrays and objects of these.
+ * Encodes plain data: null, booleans, numbers, strings, dates, `Uint8Array`, and arrays and objects of these.
  * A key whose value is undefined is left out.
  * @throws {SkeinBug} when the value is not plain data (a symbol, a cycle)
  */
@@ -43,10 +42,10 @@ export function encode(value: unknown): Uint8Array {
 }
 
 /**
- * The value in the bytes, which must hold exactly one. Bytes inside it are copies.
- * @param limitBytes More than this is refused unread.
- * @param valuesMax As many values may be in it.
- * @param tally told how many there are.
+ * Decodes exactly one value. Byte arrays in the result are copies.
+ * @param limitBytes longer input is refused without being read
+ * @param valuesMax the most values allowed, including nested values
+ * @param tally receives the number of values
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE
  */
 export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number, tally?: Tally): unknown {
@@ -54,20 +53,20 @@ export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number
   const fault = scan(bytes, valuesMax, tally)
   if (fault !== undefined) throw refusal(fault)
   try {
-    // A plain view: msgpackr cuts byte strings with the class of its source, and a Buffer would yield Buffers.
+    // Pass a plain view. msgpackr slices byte strings with the input's class, so a Buffer would yield Buffers.
     return packr.unpack(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) as Buffer)
   } catch (error) {
     throw refusal(messageOf(error), error)
   }
 }
 
-/** How many values a message holds, those inside others too, without building any; undefined when it does not decode. */
+/** Counts a message's values, including nested values, without decoding them. Undefined if the message is malformed. */
 export function countValues(bytes: Uint8Array): number | undefined {
   const tally = { values: 0 }
   return scan(bytes, undefined, tally) === undefined ? tally.values : undefined
 }
 
-/** The bytes without the rest of a large buffer: whoever keeps a few of them (a log entry) would keep all of it. */
+/** Copies a small result out of a large buffer. A long-lived view, such as a log entry, would keep the whole buffer alive. */
 function ownBytes(packed: Buffer): Uint8Array {
   const heldBytes = packed.buffer.byteLength
   if (heldBytes <= sharedBytesMax) return packed

@@ -8,7 +8,7 @@ export interface OptionalReader<T> extends Reader<T | undefined> {
   readonly optional: true
 }
 
-/** What a reader reads. */
+/** The result type of a reader. */
 export type Read<R> = R extends Reader<infer T> ? T : never
 
 type Shape = Readonly<Record<string, Reader<unknown>>>
@@ -22,7 +22,7 @@ export function read<T>(reader: Reader<T>, value: unknown, what = 'message'): T 
   return reader(value, what)
 }
 
-/** The error all readers throw; for readers written elsewhere. */
+/** Builds the error that all readers throw. Exported for custom readers. */
 export function badMessage(path: string, expected: string, got: unknown): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected ${expected}, got ${kindOf(got)}`, { path })
 }
@@ -43,13 +43,13 @@ export const number: Reader<number> = (value, path) => {
   throw badMessage(path, 'a finite number', value)
 }
 
-/** A safe integer: larger 64-bit ones would have lost digits on the way and are refused. */
+/** A safe integer. Larger 64-bit integers lose precision in decoding and are refused. */
 export const integer: Reader<number> = (value, path) => {
   if (Number.isSafeInteger(value)) return value as number
   throw badMessage(path, 'a safe integer', value)
 }
 
-/** A safe integer from 0. */
+/** A non-negative safe integer. */
 export const natural: Reader<number> = (value, path) => {
   const whole = integer(value, path)
   if (whole >= 0) return whole
@@ -61,7 +61,7 @@ export const bytes: Reader<Uint8Array> = (value, path) => {
   throw badMessage(path, 'bytes', value)
 }
 
-/** Takes anything as it is: for parts whose meaning belongs to a layer above. */
+/** Accepts any value. Used for parts that a higher layer validates. */
 export const anything: Reader<unknown> = (value) => value
 
 /** One of these strings. */
@@ -110,7 +110,7 @@ export function optional<T>(reader: Reader<T>): OptionalReader<T> {
   return Object.assign(missingOr, { optional: true as const })
 }
 
-/** A union told apart by the string under `key`; each variant reads the whole object and yields its tag too. */
+/** A union discriminated by the string at `key`. Each variant reads the whole object, and the result includes the tag. */
 export function tagged<Key extends string, Variants extends Readonly<Record<string, Reader<object>>>>(
   key: Key,
   variants: Variants,
@@ -123,7 +123,7 @@ export function tagged<Key extends string, Variants extends Readonly<Record<stri
   }
 }
 
-/** Reads, then turns what was read into something else; `make` throws its own SkeinError. */
+/** Reads a value and converts it with `make`, which may throw its own SkeinError. */
 export function refine<T, U>(reader: Reader<T>, make: (value: T, path: string) => U): Reader<U> {
   return (value, path) => make(reader(value, path), path)
 }

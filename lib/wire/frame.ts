@@ -8,7 +8,7 @@ export const unagreedVersion = 0
 export const headerBytes = 8
 /** The largest payload of one frame. Longer messages travel in several, so that none delays the others for long. */
 export const framePayloadMaxBytes = 64 * 1024
-/** The least that a frame carries whose message goes on: what comes in crumbs would cost its reader far more than its bytes. */
+/** The smallest payload of a non-final frame. Many tiny fragments would cost the receiver far more than their size. */
 export const framePieceMinBytes = 16 * 1024
 /** The largest frame; a transport refuses more before reading it. */
 export const frameMaxBytes = headerBytes + framePayloadMaxBytes
@@ -18,7 +18,7 @@ const flagMore = 0b1
 export interface Frame {
   readonly version: number
   readonly channel: Channel
-  /** Whether the message goes on in the next frame of this channel. */
+  /** Whether the message continues in the next frame of this channel. */
   readonly more: boolean
   readonly payload: Uint8Array
 }
@@ -63,14 +63,14 @@ export function readFrame(bytes: Uint8Array): Frame {
   return { version: view.getUint8(0), channel, more: flags === flagMore, payload: bytes.subarray(headerBytes) }
 }
 
-/** Puts the messages of one link together again; holds at most one unfinished message per channel, within its bound. */
+/** Reassembles the messages of one link. Holds at most one partial message per channel, within the channel's limit. */
 export class Assembler {
   readonly #parts = new Map<Channel, { readonly frames: Uint8Array[]; sizeBytes: number }>()
 
   /**
-   * The whole message this frame ends, if it ends one.
-   * @param limitBytes of this end, where the channel's own bound is more
-   * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE over the bound, or in pieces too small
+   * Returns the complete message if this is its final frame.
+   * @param limitBytes the receiver's limit, if lower than the channel's
+   * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the message is too large or a fragment is too small
    */
   add({ channel, more, payload }: Frame, limitBytes = channel.maxBytes): Uint8Array | undefined {
     const maxBytes = Math.min(limitBytes, channel.maxBytes)

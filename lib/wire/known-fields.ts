@@ -1,13 +1,13 @@
 import { SkeinError } from '../base/errors.js'
 
 /**
- * At the end of a field's name: a reader that does not know the field may ignore it. Peers from level 2 on understand the mark; to older
- * ones such a field is not sent. Every other field that a reader does not know is refused by name, since it may change what is asked.
+ * A field name with this suffix may be ignored by a reader that does not know it. Such fields are sent only to peers of level 2
+ * or higher. Any other unknown field is refused by name, because it may change the request's meaning.
  */
 export const ignorable = '?'
 
 /**
- * The fields of a message under their plain names, without those that may be ignored and are not known.
+ * Strips the `ignorable` suffix from known fields and drops unknown fields that have it.
  * @param known has a key for each field that the reader knows
  */
 export function withoutMarks(value: unknown, known: object): unknown {

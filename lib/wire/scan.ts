@@ -1,16 +1,16 @@
-/** Values inside values a message may have; deeper is an attack on the decoder's stack, not data of ours. */
+/** The nesting limit of a message. skein never nests deeper, and deeper input could overflow the decoder's stack. */
 export const depthMax = 64
 
-/** How many values there are, those inside others too; a small one takes a hundred bytes once it is built. */
+/** The number of values in a message, including nested values. Even a small value takes about 100 bytes once decoded. */
 export interface Tally {
   values: number
 }
 
 /**
- * Walks the bytes of one MessagePack value without building it, and says what is wrong with them, or nothing.
- * Decoding trusts counts (it allocates by them) and recurses; so counts over the bytes at hand, depth, trailing bytes
- * and extension types other than the timestamp are refused here first.
- * @param valuesMax more values are refused: one of two bytes takes a hundred once it is built
+ * Validates one MessagePack value without decoding it, and returns the fault, if any. The decoder recurses and allocates by the
+ * declared counts. This scan therefore first refuses impossible counts, deep nesting, trailing bytes and extensions other than
+ * timestamps.
+ * @param valuesMax the most values allowed. A two-byte value takes about 100 bytes once decoded.
  * @see https://github.com/msgpack/msgpack/blob/master/spec.md
  */
 export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, tally?: Tally): string | undefined {
@@ -34,7 +34,7 @@ export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, ta
     else if (token <= 0x9f) children = token & 0x0f
     else if (token <= 0xbf) at += token & 0x1f
     else if (timestampBytes(token) !== undefined) {
-      // A date: the type -1, after a length of 12 where the token does not say the size.
+      // A timestamp has extension type -1. In the ext 8 format, the length 12 comes first.
       const head = token === 0xc7 ? [12, 0xff] : [0xff]
       if (head.some((byte, offset) => bytes[at + offset] !== byte)) return `an extension at byte ${at - 1} is not a timestamp`
       at += head.length + (timestampBytes(token) as number)
@@ -90,7 +90,7 @@ function lengthBytes(token: number): 0 | 1 | 2 | 4 | undefined {
     case 0xdf: // map 32
       return 4
     default:
-      return undefined // 0xc1 is never used; the rest are extensions that are no timestamps
+      return undefined // 0xc1 is unused; the rest are extensions other than timestamps
   }
 }
 

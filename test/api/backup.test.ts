@@ -6,7 +6,7 @@ import { SkeinError } from '../../lib/base/errors.js'
 const piece = Uint8Array.of(1)
 const lost = new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'm1' })
 
-/** Each stream yields what is said of it, in turn, and throws the errors. */
+/** Each stream plays the next script: it yields the items and throws the errors. */
 function callerOf(...streams: readonly (readonly (Uint8Array | Error)[])[]): ControlCaller {
   let asked = 0
   return {
@@ -26,13 +26,13 @@ async function read(caller: ControlCaller): Promise<number> {
   return count
 }
 
-t.test('a manager that is lost before the first byte costs no backup, one that is lost later does', async (t) => {
+t.test('a backup is retried if the manager is lost before the first byte, but not later', async (t) => {
   t.equal(await read(callerOf([lost], [lost], [piece, piece])), 2)
   await t.rejects(read(callerOf([piece, lost], [piece, piece])), { code: 'ERR_SKEIN_LINK_LOST' })
   await t.rejects(read(callerOf([lost], [lost], [lost], [lost], [lost], [piece])), { code: 'ERR_SKEIN_LINK_LOST' })
 })
 
-t.test('a manager of the first release knows no backup, and the refusal says whom to ask', async (t) => {
+t.test('a backup from a 0.1.0 manager fails with advice on which manager to ask', async (t) => {
   const unknown = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: 'control.backup' })
   await t.rejects(read(callerOf([unknown])), {
     code: 'ERR_SKEIN_PRECONDITION',

@@ -3,7 +3,7 @@ import { clusterOver } from '../../lib/api/cluster.js'
 import type { CallHead, ControlCaller } from '../../lib/api/control.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-t.test('a time limit or request id that no manager would take is refused before it travels, by its name', async (t) => {
+t.test('an invalid deadline or request id is refused by name before the call is sent', async (t) => {
   const heads: CallHead[] = []
   const caller = { call: async (_verb: string, _params: unknown, head: CallHead) => void heads.push(head) }
   const { kv } = clusterOver(caller as unknown as ControlCaller, new ManualClock())
@@ -24,7 +24,7 @@ t.test('a time limit or request id that no manager would take is refused before 
   t.match(heads, [{ deadlineMs: 3_600_000, requestId: 'x'.repeat(128) }])
 })
 
-t.test('a key that was cut through a character is refused: stored, it would be another', async (t) => {
+t.test('a key with a lone surrogate is refused', async (t) => {
   const caller = { call: async () => t.fail('nothing travels') }
   const { kv } = clusterOver(caller as unknown as ControlCaller, new ManualClock())
   const cut = 'user:😀'.slice(0, 6)
@@ -32,7 +32,7 @@ t.test('a key that was cut through a character is refused: stored, it would be a
     await t.rejects(call as Promise<void>, { code: 'ERR_SKEIN_INVALID_OPTION', message: /key: expected whole characters/ })
 })
 
-t.test('unknown options of every call are refused by name before anything travels; shared ones may be left unused', async (t) => {
+t.test('every call refuses unknown options by name before sending, and accepts the shared options', async (t) => {
   const asked: string[] = []
   const caller = {
     call: async (verb: string) => {

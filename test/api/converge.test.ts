@@ -3,7 +3,7 @@ import type { CallHead, ControlCaller } from '../../lib/api/control.js'
 import { converge } from '../../lib/api/converge.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-t.test('the watch under a converge is ended with it, also when a change was on its way', async (t) => {
+t.test('converge closes its watch, even with a change in flight', async (t) => {
   let ended = 0
   const caller = {
     call: async (verb: string) =>
@@ -22,7 +22,7 @@ t.test('the watch under a converge is ended with it, also when a change was on i
   t.equal(ended, 1)
 })
 
-t.test('a replica whose node is down does not run, whatever was last heard of it', async (t) => {
+t.test('a replica on a down node does not count as running', async (t) => {
   const task = { name: 'web.1', slot: 1, specVersion: 1, current: true, observed: 'running', desired: 'running' }
   for (const away of [false, true]) {
     const caller = {
@@ -36,7 +36,7 @@ t.test('a replica whose node is down does not run, whatever was last heard of it
   }
 })
 
-t.test('what a manager without a majority remembers is no success', async (t) => {
+t.test('a stale answer does not count as convergence', async (t) => {
   const task = { name: 'web.1', slot: 1, specVersion: 1, current: true, observed: 'running', desired: 'running', away: false }
   for (const stale of [false, true]) {
     const caller = {
@@ -61,7 +61,7 @@ t.test('what a manager without a majority remembers is no success', async (t) =>
   }
 })
 
-t.test('a service that goes on crashing says how it ended last, and where to read more', async (t) => {
+t.test('a crash-looping service reports its last failure and where to find the logs', async (t) => {
   const task = {
     name: 'web.1',
     slot: 1,
@@ -94,7 +94,7 @@ t.test('a service that goes on crashing says how it ended last, and where to rea
   await end
 })
 
-t.test('the last line says a reason once, and names logs only of a task that started', async (t) => {
+t.test('the error gives a reason once, and mentions logs only for a task that started', async (t) => {
   const task = {
     id: 's.1.1',
     name: 'web.1',
@@ -138,7 +138,7 @@ t.test('a task that came back with its node counts, though its replacement has e
   t.match((await steps.next()).value, { phase: 'converged', running: 1 })
 })
 
-t.test('a converge may be given more time than a call may', async (t) => {
+t.test('converge accepts a timeout above the limit for calls', async (t) => {
   const deadlines: number[] = []
   const caller = {
     async call(_verb: string, _params: unknown, { deadlineMs }: CallHead) {

@@ -5,7 +5,7 @@ import { FakeTables, serviceOf, taskOf } from './tables.js'
 
 const converged = (service: string): Goal => ({ type: 'converged', service })
 
-/** Follows in the background. `said` grows: `web reached`, `bad failed ERR_…`. */
+/** Follows goals in the background and appends results to `said`: `web reached`, `bad failed ERR_…`. */
 function following(tables: FakeTables, goals: readonly Goal[], o?: FollowOptions) {
   const said: string[] = []
   const all: Followed[] = []
@@ -61,11 +61,11 @@ t.test('a service counts as converged once its tasks have run for as long as a r
   }
 })
 
-t.test('a removed service is gone when its last process has ended, also where the manager is of the first release', async (t) => {
+t.test('a removal is complete when the last process has ended, also with a 0.1.0 manager', async (t) => {
   for (const knowsPages of [true, false]) {
     const tables = new FakeTables()
     tables.knowsPages = knowsPages
-    // Another service has its name by now.
+    // A new service has reused the name.
     tables.services = [serviceOf('web', { id: 'id-new' })]
     tables.tasks = [taskOf('web', 1, { desired: 'remove' }), taskOf('web', 1, { service: 'id-new' })]
     const { said, all } = following(tables, [{ type: 'removed', service: 'id-web' }])
@@ -92,10 +92,10 @@ t.test('a node is drained when nothing runs on it; tasks of a node that is down 
   t.match(all.at(-1), { progress: { away: [{ name: 'web.2', node: 'w2' }] } })
   tables.nodes = [{ ...w1, availability: 'active' }]
   await tables.pass(0)
-  t.same(said, ['w2 reached', 'w1 failed ERR_SKEIN_PRECONDITION', 'end'], 'somebody gave it tasks again')
+  t.same(said, ['w2 reached', 'w1 failed ERR_SKEIN_PRECONDITION', 'end'], 'the node was activated again')
 })
 
-t.test('without a time limit it waits while there is progress, and for a minute more', async (t) => {
+t.test('without a timeout, follow waits until a minute passes without progress', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web', { desired: 3 })]
   const { said, all } = following(tables, [converged('web')])
@@ -124,7 +124,7 @@ t.test('an aborted caller is answered at once, and leaves no watch and no timer'
   t.same([tables.watches, tables.clock.pending], [0, 0])
 })
 
-t.test('a service whose tasks take long to list is given up when its time is over, not after a rest', async (t) => {
+t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   const tables = new FakeTables()
   tables.services = [serviceOf('web')]
   tables.tasks = [taskOf('web', 1, { observed: 'starting' })]

@@ -5,7 +5,7 @@ import { type ErrorCode, type ErrorDetail, SkeinError } from '../../lib/base/err
 import type { Link } from '../../lib/overlay/transport/index.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-/** Real time is not awaited: every wait is over at once, and costs what it says. */
+/** Every wait completes at once and advances the fake clock by its duration. */
 function callerWith(
   answers: readonly (() => unknown)[],
   stopping = new AbortController().signal,
@@ -46,7 +46,7 @@ const noQuorum = fail('ERR_SKEIN_NO_QUORUM', { voters: 3, reachable: 1 })
 const head: CallHead = { requestId: 'r-1', deadlineMs: 1_000 }
 const put = { key: 'k', value: Buffer.from('v') }
 
-t.test('a write whose link broke is asked again under its request id', async (t) => {
+t.test('a write is retried with the same request id after its link breaks', async (t) => {
   const { caller, calls } = callerWith([lost, () => 7])
   t.equal(await caller.call('kv.put', put, head), 7)
   t.same(
@@ -55,7 +55,7 @@ t.test('a write whose link broke is asked again under its request id', async (t)
   )
 })
 
-t.test('a refusal of the second try does not say that the first, whose answer was lost, did not happen', async (t) => {
+t.test('the outcome stays unknown if the first answer is lost and the retry is refused', async (t) => {
   const { caller } = callerWith([lost, noQuorum])
   await t.rejects(caller.call('kv.put', put, head), {
     code: 'ERR_SKEIN_OUTCOME_UNKNOWN',
@@ -64,7 +64,7 @@ t.test('a refusal of the second try does not say that the first, whose answer wa
   })
 })
 
-t.test('a manager that falls silent may have done what was asked, and nothing less is said', async (t) => {
+t.test('a write that times out has an unknown outcome', async (t) => {
   const silent = fail('ERR_SKEIN_TIMEOUT', { what: 'control.kv.put', timeoutMs: 1_000 })
   await t.rejects(callerWith([silent]).caller.call('kv.put', put, head), {
     code: 'ERR_SKEIN_OUTCOME_UNKNOWN',
@@ -73,25 +73,25 @@ t.test('a manager that falls silent may have done what was asked, and nothing le
   await t.rejects(callerWith([silent]).caller.call('kv.get', { key: 'k', stale: false }, head), { code: 'ERR_SKEIN_TIMEOUT' })
 })
 
-t.test('a refusal of the first try is what it says, and so is any of a read', async (t) => {
+t.test('the refusal of a first attempt or of a read is passed on unchanged', async (t) => {
   await t.rejects(callerWith([noQuorum]).caller.call('kv.put', put, head), { code: 'ERR_SKEIN_NO_QUORUM' })
   await t.rejects(callerWith([lost, noQuorum]).caller.call('kv.get', { key: 'k', stale: false }, head), {
     code: 'ERR_SKEIN_NO_QUORUM',
   })
 })
 
-t.test('what the replicas decided about a write also answers for the try that was lost', async (t) => {
+t.test('a committed outcome also settles the attempt whose answer was lost', async (t) => {
   const conflict = fail('ERR_SKEIN_VERSION_CONFLICT', { expected: 1, current: 2 })
   await t.rejects(callerWith([lost, conflict]).caller.call('kv.put', put, head), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
 })
 
-t.test('links that keep breaking leave a write open and a read unanswered', async (t) => {
+t.test('if links keep breaking, a write has an unknown outcome and a read fails', async (t) => {
   const always = Array.from({ length: 50 }, () => lost)
   await t.rejects(callerWith(always).caller.call('kv.put', put, head), { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' })
   await t.rejects(callerWith(always).caller.call('kv.get', { key: 'k', stale: false }, head), { code: 'ERR_SKEIN_LINK_LOST' })
 })
 
-t.test('once its links are stopped it tries nothing again: a call fails at once, a watch ends', async (t) => {
+t.test('after the links stop, a call fails at once and a watch ends', async (t) => {
   const stopping = new AbortController()
   const stopped = (): never => {
     stopping.abort()
@@ -104,7 +104,7 @@ t.test('once its links are stopped it tries nothing again: a call fails at once,
   t.same([read.calls.length, watch.calls.length], [1, 1])
 })
 
-/** Two managers, of which the first is asked until `better` says so, on a clock that goes on while the call lasts. */
+/** Two managers. Calls go to the first until `better` switches. The clock advances during the call. */
 async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => Promise<unknown>>, hasBetter: boolean) {
   const clock = new ManualClock()
   const asked: string[] = []
@@ -134,22 +134,19 @@ async function callOver(managers: Record<'m1' | 'm2', (signal: AbortSignal) => P
   return { answer, asked, tookMs: clock.now(), timersLeft: clock.pending }
 }
 
-t.test(
-  'a manager without a leader refuses or is silent: one that knows a leader is asked, under the same request id',
-  async (t) => {
-    const silent = (signal: AbortSignal): Promise<never> =>
-      new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
-    for (const m1 of [async () => noQuorum(), silent]) {
-      const { answer, asked, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
-      t.same(answer, { status: 'fulfilled', value: 7 })
-      t.same(asked, ['m1 r-1', 'm2 r-1'])
-      t.ok(tookMs < 5_000, 'long before the deadline')
-      t.equal(timersLeft, 0)
-    }
-  },
-)
+t.test('a call to a leaderless manager is retried on a manager with a leader, with the same request id', async (t) => {
+  const silent = (signal: AbortSignal): Promise<never> =>
+    new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+  for (const m1 of [async () => noQuorum(), silent]) {
+    const { answer, asked, tookMs, timersLeft } = await callOver({ m1, m2: async () => 7 }, true)
+    t.same(answer, { status: 'fulfilled', value: 7 })
+    t.same(asked, ['m1 r-1', 'm2 r-1'])
+    t.ok(tookMs < 5_000, 'long before the deadline')
+    t.equal(timersLeft, 0)
+  }
+})
 
-t.test('where no manager knows a leader the refusal stands, long before the deadline', async (t) => {
+t.test('if no manager knows a leader, the call fails long before its deadline', async (t) => {
   const { answer, tookMs, timersLeft } = await callOver({ m1: async () => noQuorum(), m2: async () => 7 }, false)
   t.match(answer, { status: 'rejected', reason: { code: 'ERR_SKEIN_NO_QUORUM' } })
   t.ok(tookMs < 5_000)
@@ -174,7 +171,7 @@ const instant = {
   },
 }
 
-t.test('a client that a demoted manager passes on under a worker’s key goes to another manager', async (t) => {
+t.test('a client switches to another manager when its manager is demoted', async (t) => {
   const forbidden = fail('ERR_SKEIN_FORBIDDEN', { role: 'worker', verb: 'control.kv.put' })
   const asked: string[] = []
   const links = ['m1', 'm2'].map((node) => {
@@ -193,7 +190,7 @@ t.test('a client that a demoted manager passes on under a worker’s key goes to
   await t.rejects(new LinkCaller(world).call('kv.put', put, head), { code: 'ERR_SKEIN_FORBIDDEN' }, 'a worker means itself')
 })
 
-t.test('followed logs go on with another manager where they were; others are not begun again', async (t) => {
+t.test('followed logs resume on another manager, and other logs are not retried', async (t) => {
   const lineAt = (ms: number): object => ({
     done: false,
     value: { task: 'a', stream: 'stdout', at: new Date(ms), text: String(ms) },

@@ -17,7 +17,7 @@ const line = (task: string, atMs: number, text: string, stream: Line['stream'] =
 })
 const request: LogRequest = { service: 'web', follow: true, tail: 5, sinceMs: 1_000 }
 
-t.test('lines that the next manager tells again are dropped, and none is lost', (t) => {
+t.test('lines that the next manager repeats are dropped, and no line is lost', (t) => {
   const all = [
     line('a', 50_000, 'one'),
     line('b', 50_500, 'first of b'),
@@ -29,7 +29,7 @@ t.test('lines that the next manager tells again are dropped, and none is lost', 
     line('c', 50_900, 'a task that was not read before'),
     line('a', 52_000, 'four'),
   ]
-  // Whenever the link breaks, and however often: each line is told once, in its order.
+  // Each line is delivered once and in order, however often the link breaks.
   for (let first = 0; first <= 6; first++) {
     for (let second = first; second <= all.length; second++) {
       const position = new LogPosition(request)

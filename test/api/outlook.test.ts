@@ -4,7 +4,7 @@ import type { Task } from '../../lib/api/types.js'
 import { trialMs as updaterTrialMs } from '../../lib/orchestrator/update.js'
 import { serviceOf, taskOf } from './tables.js'
 
-t.test('a success is watched for as long as a rolling update watches a new version', (t) => {
+t.test('the trial period equals that of a rolling update', (t) => {
   t.equal(trialMs, updaterTrialMs)
   t.end()
 })
@@ -73,7 +73,7 @@ for (const { name, desired, tasks, is } of cases) {
   })
 }
 
-t.test('a drained node still has each task that has not ended, whatever is wished of it', (t) => {
+t.test('a drain waits for every task that has not ended, whatever its desired state', (t) => {
   const tasks = [taskOf('web', 1), taskOf('db', 1, { desired: 'shutdown' }), taskOf('job', 1, { observed: 'complete' })]
   t.same(
     outlookOfEnds(tasks).progress.ending?.map(({ name }) => name),
@@ -82,7 +82,7 @@ t.test('a drained node still has each task that has not ended, whatever is wishe
   t.end()
 })
 
-t.test('the youngest task decides how long a success is still watched', (t) => {
+t.test('the newest task determines the remaining trial time', (t) => {
   const since = (ms: number): Task => taskOf('web', 1, { updatedAt: new Date(ms) })
   t.equal(trialLeftMs({ onTrial: [] }, 0, 9_000, 5_000), 0)
   t.equal(trialLeftMs({ onTrial: [since(1_000), since(7_000)] }, 0, 9_000, 5_000), 3_000)

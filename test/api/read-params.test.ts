@@ -8,8 +8,8 @@ const withVariables = (count: number): unknown => ({
   },
 })
 
-t.test('a request may have very many entries, and is refused before the work where they are too many', async (t) => {
-  // The spec, its name, its task, the command with its word, and the variables as a whole are entries too.
+t.test('a request is accepted up to the entry limit and refused early above it', async (t) => {
+  // The spec, its name, its task, the command, its one element and the env map also count as entries.
   const others = 6
   t.ok(readParams('services.create', withVariables(entriesMax - others)))
   t.throws(() => readParams('services.create', withVariables(entriesMax - others + 1)), {

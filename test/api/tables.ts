@@ -10,7 +10,7 @@ export function serviceOf(name: string, more: Partial<Service> = {}): Service {
   return { ...base, ...more }
 }
 
-/** A task that runs as it should on w1; `slot` and whatever else differs are given. */
+/** A healthy running task on w1, with the given slot and overrides. */
 export function taskOf(serviceName: string, slot: number, more: Partial<Task> = {}): Task {
   const generation = more.generation ?? 1
   return {
@@ -38,18 +38,18 @@ export function taskOf(serviceName: string, slot: number, more: Partial<Task> = 
   }
 }
 
-/** Services, tasks and nodes that a test changes while somebody follows them, on a clock that it moves. */
+/** Fake services, tasks and nodes on a manual clock. A test changes them while `follow` runs. */
 export class FakeTables implements ControlCaller {
   readonly clock = new ManualClock()
   services: Service[] = []
   tasks: Task[] = []
   nodes: Pick<Node, 'id' | 'name' | 'state' | 'availability'>[] = []
-  /** Verbs asked, in order. */
+  /** The verbs called so far, in order. */
   readonly asked: string[] = []
   watches = 0
   /** How long a list of tasks takes. */
   listsForMs = 0
-  /** A manager of the first release refuses pages, and finds no tasks by a service that is gone. */
+  /** Acts like release 0.1.0, which has no paging and cannot filter tasks by a removed service. */
   knowsPages = true
   #tell: (() => void) | undefined
 
@@ -93,7 +93,7 @@ export class FakeTables implements ControlCaller {
     }
   }
 
-  /** Everything that can happen without more time happens, then time goes on. */
+  /** Lets pending work finish, then advances the clock. */
   async pass(ms: number): Promise<void> {
     this.#tell?.()
     await settled()

@@ -7,12 +7,12 @@ import { resolvePeerOptions } from '../../lib/peer/options.js'
 
 type Texts = Readonly<Record<string, string>>
 
-/** Own keys whatever their names: an object literal would make a prototype of one of them. */
+/** Creates own properties with any name. In an object literal, `__proto__` would set the prototype. */
 function texts(keys: readonly string[]): Texts {
   return Object.fromEntries(keys.map((key) => [key, `of ${key}`]))
 }
 
-/** Every way by which a user's own keys come in. */
+/** Every entry point that accepts user-defined keys. */
 const doors: Readonly<Record<string, (texts: Texts) => unknown>> = {
   'networks.create': (labels) => readParams('networks.create', { name: 'a', labels }).labels,
   'configs.create': (labels) => readParams('configs.create', { name: 'a', data: new Uint8Array(1), labels }).labels,

@@ -5,7 +5,7 @@ import { ManualClock } from '../../lib/testing/manual-clock.js'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Whether it is over. */
+/** Tracks whether the promise has resolved. */
 function watched(wait: Promise<void>): { isOver: boolean } {
   const watch = { isOver: false }
   void wait.then(() => {
@@ -14,7 +14,7 @@ function watched(wait: Promise<void>): { isOver: boolean } {
   return watch
 }
 
-t.test('a pause lasts as long as it is told, and leaves nothing behind', async (t) => {
+t.test('a pause lasts for the given time and cleans up after itself', async (t) => {
   const clock = new ManualClock()
   const { signal } = new AbortController()
   const watch = watched(pause(clock, 1_000, signal))
@@ -31,7 +31,7 @@ t.test('a pause lasts as long as it is told, and leaves nothing behind', async (
   t.ok(plain.isOver, 'without a signal too')
 })
 
-t.test('a signal ends a pause early, and one that has fired before lets none begin', async (t) => {
+t.test('an abort ends a pause early, and an aborted signal skips the pause', async (t) => {
   const clock = new ManualClock()
   const stop = new AbortController()
   const watch = watched(pause(clock, 1_000, stop.signal))

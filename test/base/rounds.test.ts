@@ -2,7 +2,7 @@ import t from 'tap'
 import { Rounds } from '../../lib/base/rounds.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-t.test('a hundred links are looked at once a period each, by two timers', async (t) => {
+t.test('a hundred callbacks run once per period on two timers', async (t) => {
   const clock = new ManualClock()
   const rounds = new Rounds(clock, 2_000)
   const looked = new Array<number>(100).fill(0)
@@ -23,7 +23,7 @@ t.test('a hundred links are looked at once a period each, by two timers', async 
   t.equal(clock.pending, 0, 'a round without links has no timer')
 })
 
-t.test('a link is looked at within a period of its coming, and told when that was due', async (t) => {
+t.test('a callback first runs within one period and receives its due time', async (t) => {
   const clock = new ManualClock()
   const rounds = new Rounds(clock, 2_000)
   rounds.add(() => undefined)
@@ -33,12 +33,12 @@ t.test('a link is looked at within a period of its coming, and told when that wa
   clock.advance(500)
   t.same(late, [0])
   clock.stall(3_000)
-  t.same(late, [0, 1_000], 'the process stood still: the look was due a second ago')
+  t.same(late, [0, 1_000], 'the process stalled, so the callback was due a second ago')
   clock.advance(2_000)
   t.same(late.slice(2), [0])
 })
 
-t.test('a link that ends while its round goes on is not looked at any more, and its place is taken by another', async (t) => {
+t.test('a callback cancelled during its round does not run, and its place is reused', async (t) => {
   const clock = new ManualClock()
   const rounds = new Rounds(clock, 2_000)
   const looked: string[] = []

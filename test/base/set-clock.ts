@@ -1,6 +1,6 @@
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-/** A manual clock whose calendar can be set. */
+/** A manual clock whose wall time can be set. */
 export class SetClock extends ManualClock {
   aheadMs = 0
 

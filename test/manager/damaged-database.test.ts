@@ -1,4 +1,7 @@
-/** What a manager finds in `db/` may be lost, doubled or old: its tables are those of its log, and its own tasks are known or known to be forgotten. */
+/**
+ * Data in `db/` may be lost, duplicated or old. A manager must still rebuild its tables from the log, and must either recover its
+ * own tasks or detect their loss.
+ */
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -29,7 +32,7 @@ async function open(dir: string): Promise<Opened> {
     cluster: 'cluster00001',
     dataKey,
     raftId: 1,
-    // Alone: nobody is linked, and of the founders only the raft id counts here.
+    // The manager runs alone without links. Only the founder's Raft id matters here.
     founding: { members: [{ raftId: 1 }] } as unknown as ReplicaOptions['founding'],
     pool: {} as ReplicaOptions['pool'],
     storage,
@@ -54,7 +57,7 @@ function bytesOf({ store }: Replica): string {
 
 const stateOf = (rows: readonly TaskRow[]): string => rows.map(({ report }) => `${report.id} ${report.state}`).join()
 
-/** One life of a manager: writes keys and tasks, then stops. Each state that its tasks were in goes into `history`. */
+/** Runs a manager that writes keys and tasks, then stops. Records every state of its tasks in `history`. */
 async function live(dir: string, name: string, history: Set<string>): Promise<string> {
   const opened = await open(dir)
   const { raft, store, tasks } = opened
@@ -104,7 +107,7 @@ interface Whole {
   readonly history: ReadonlySet<string>
 }
 
-/** Opens a copy whose database was changed like this, and looks at all that it holds. */
+/** Opens a copy with the given damage to its database, and checks all its contents. */
 async function check(t: Test, { dir, bytes, history }: Whole, what: string, damage: (db: string) => void): Promise<void> {
   const copy = join(t.testdirName, 'copy')
   rmSync(copy, { recursive: true, force: true })
@@ -112,7 +115,7 @@ async function check(t: Test, { dir, bytes, history }: Whole, what: string, dama
   damage(join(copy, 'db'))
   const opened = await open(copy)
   if (bytesOf(opened) !== bytes) t.fail(`${what}: other tables than the log gives`)
-  // After a power cut the newest writes may be missing, as if they had never been.
+  // After a power cut the newest writes may be missing entirely.
   const isKnown = opened.tasks.hasForgotten
     ? opened.rows.every(({ report }) => report.state !== 'assigned')
     : history.has(stateOf(opened.rows))
@@ -121,7 +124,7 @@ async function check(t: Test, { dir, bytes, history }: Whole, what: string, dama
 }
 
 t.test(
-  'each page of the database in turn, zeroed, doubled, old or cut off: the tables are those of the log',
+  'the tables match the log when any database page is zeroed, duplicated, old or truncated',
   { timeout: 300_000 },
   async (t) => {
     const dir = join(t.testdir(), 'manager')

@@ -1,4 +1,4 @@
-/** The largest command there may be, through all that it passes: store, seal, log on disk, other peers, and a restart. */
+/** Sends the largest allowed command through the store, encryption, the disk log, replication and a restart. */
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { SealedMachine } from '../../lib/manager/replica/sealed-machine.js'
@@ -33,7 +33,7 @@ async function start(cluster: Cluster, id: number, founding?: 'founding'): Promi
   return store
 }
 
-/** Two values, one of the largest size; together a command of so many bytes. */
+/** Two values, one of the maximum size, that together make a command of the given size. */
 function opsOf(commandBytes: number): Op[] {
   const put = (key: string, size: number): Op => ({ op: 'kv.put', key, value: new Uint8Array(size).fill(size) })
   const opsWith = (size: number): Op[] => [put('first', valueBytesMax), put('second', size)]
@@ -55,40 +55,35 @@ async function holds(store: Store, key: string): Promise<void> {
   })
 }
 
-t.test(
-  'a command of exactly the largest size reaches every peer and outlives a restart; of one byte more nothing does',
-  async (t) => {
-    const cluster = await Cluster.create()
-    t.teardown(() => cluster.end())
-    const stores = new Map<number, Store>()
-    for (const id of ids) stores.set(id, await start(cluster, id, 'founding'))
-    const { id } = await cluster.leader()
-    const leader = stores.get(id) as Store
-    await leader.submit([found], { by: 'leader' })
+t.test('the largest command is replicated and survives a restart, and one byte more is refused', async (t) => {
+  const cluster = await Cluster.create()
+  t.teardown(() => cluster.end())
+  const stores = new Map<number, Store>()
+  for (const id of ids) stores.set(id, await start(cluster, id, 'founding'))
+  const { id } = await cluster.leader()
+  const leader = stores.get(id) as Store
+  await leader.submit([found], { by: 'leader' })
 
-    const largest = opsOf(commandBytesMax)
-    await t.rejects(leader.submit(opsOf(commandBytesMax + 1), { by, requestId }), {
-      code: 'ERR_SKEIN_TOO_LARGE',
-      detail: { what: 'command', size: commandBytesMax + 1, limit: commandBytesMax },
-    })
-    t.equal(leader.view().key('first'), undefined, 'no part of it was taken')
-    await leader.submit(largest, { by, requestId })
-    await leader.submit([{ op: 'kv.put', key: 'after', value: Buffer.from('it') }], { by })
+  const largest = opsOf(commandBytesMax)
+  await t.rejects(leader.submit(opsOf(commandBytesMax + 1), { by, requestId }), {
+    code: 'ERR_SKEIN_TOO_LARGE',
+    detail: { what: 'command', size: commandBytesMax + 1, limit: commandBytesMax },
+  })
+  t.equal(leader.view().key('first'), undefined, 'no part of it was taken')
+  await leader.submit(largest, { by, requestId })
+  await leader.submit([{ op: 'kv.put', key: 'after', value: Buffer.from('it') }], { by })
 
-    const isWhole = (store: Store): boolean =>
-      largest.every(
-        (op) => op.op === 'kv.put' && Buffer.from(op.value).equals(store.view().key(op.key)?.value ?? Buffer.alloc(0)),
-      )
-    for (const [at, store] of stores) {
-      await holds(store, 'after')
-      t.ok(isWhole(store), `peer ${at} has both values, byte for byte`)
-    }
+  const isWhole = (store: Store): boolean =>
+    largest.every((op) => op.op === 'kv.put' && Buffer.from(op.value).equals(store.view().key(op.key)?.value ?? Buffer.alloc(0)))
+  for (const [at, store] of stores) {
+    await holds(store, 'after')
+    t.ok(isWhole(store), `peer ${at} has both values, byte for byte`)
+  }
 
-    for (const at of ids) await cluster.kill(at)
-    for (const at of ids) stores.set(at, await start(cluster, at))
-    for (const [at, store] of stores) {
-      await holds(store, 'after')
-      t.ok(isWhole(store), `peer ${at} reads them from its log`)
-    }
-  },
-)
+  for (const at of ids) await cluster.kill(at)
+  for (const at of ids) stores.set(at, await start(cluster, at))
+  for (const [at, store] of stores) {
+    await holds(store, 'after')
+    t.ok(isWhole(store), `peer ${at} reads them from its log`)
+  }
+})

@@ -1,4 +1,4 @@
-/** Tables, dispatcher, reconciler and agents together, on one virtual clock: what becomes of tasks whose worker was away. */
+/** Tests the tasks of a disconnected worker, with store, dispatcher, reconciler and agents on one virtual clock. */
 import t from 'tap'
 import { Agent } from '../../lib/agent/index.js'
 import { deferred } from '../../lib/base/deferred.js'
@@ -43,7 +43,7 @@ async function world(t: { teardown(act: () => unknown): void }) {
     }
   }
 
-  /** A worker whose way to the leader can be cut. */
+  /** A worker whose connection to the leader can be cut. */
   const worker = async (id: string, storage = new MemoryStorage()) => {
     if (store.view().node(id) === undefined) await submit(...node(id))
     const driver = new FakeDriver()
@@ -101,7 +101,7 @@ async function world(t: { teardown(act: () => unknown): void }) {
   return { worker, pass, serve, picture, submit, state: (id: string) => store.view().node(id)?.state }
 }
 
-t.test('a worker that was down and returns goes on with its task, when nothing took its place', async (t) => {
+t.test('a returning worker keeps its task if the task was not replaced', async (t) => {
   const { worker, pass, serve, picture, state } = await world(t)
   const one = await worker(a)
   await serve(1)
@@ -119,7 +119,7 @@ t.test('a worker that was down and returns goes on with its task, when nothing t
   await one.stop()
 })
 
-t.test('a worker that returns after its task was replaced stops it: one runs in its place', async (t) => {
+t.test('a returning worker stops its task if a replacement runs', async (t) => {
   const { worker, pass, serve, picture } = await world(t)
   const one = await worker(a)
   await serve(1)
@@ -137,12 +137,12 @@ t.test('a worker that returns after its task was replaced stops it: one runs in 
   await two.stop()
 })
 
-t.test('a worker that returns as a new process, its task gone with the old one, is not taken for one that kept it', async (t) => {
+t.test('a task that died with its worker does not count as running when the worker restarts', async (t) => {
   const { worker, pass, serve, picture, submit } = await world(t)
   const one = await worker(a)
   await serve(1)
   one.cut()
-  await pass(100) // from now on it can tell nobody how its task ends
+  await pass(100) // from now on the worker cannot report the end of its task
   await one.stop()
   await pass(35_000)
   t.same(picture(), [`1.1 running running ${a}`, '1.2 running pending -'])

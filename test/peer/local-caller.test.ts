@@ -8,7 +8,7 @@ type Watch = ControlStreams['watch']
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Says from where it was asked to go on, then nothing until it is left. */
+/** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
 function source(name: string, asked: string[], version: number): ControlCaller {
   return {
     async *stream(_verb: 'watch', params: Watch[0], signal: AbortSignal): AsyncGenerator<Watch[1]> {
@@ -19,7 +19,7 @@ function source(name: string, asked: string[], version: number): ControlCaller {
   } as unknown as ControlCaller
 }
 
-t.test('a watch goes on where it was as its peer becomes a manager, is cut off, and is none any more', async (t) => {
+t.test('a watch resumes when its peer is promoted, cut off and demoted', async (t) => {
   const clock = new ManualClock()
   const asked: string[] = []
   const state = { isManager: false, isCutOff: false }
@@ -82,7 +82,7 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
   }
   t.same(await outcome(stopped, 7), [7, 2], 'it was demoted: another manager is asked')
   t.same(await outcome(left, 7), [7, 2], 'under the same request id that is safe')
-  t.same(await outcome(left, refused), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'what others refuse now says nothing of the first try')
+  t.same(await outcome(left, refused), ['ERR_SKEIN_OUTCOME_UNKNOWN', 2], 'a later refusal does not settle the first attempt')
   t.same(await outcome(left, 7, true), ['ERR_SKEIN_OUTCOME_UNKNOWN', 1], 'a peer that stops asks nobody else')
   t.same(await outcome(stopped, 7, true), ['ERR_SKEIN_STOPPED', 1])
   t.same(await outcome(refused, 7), ['ERR_SKEIN_NO_QUORUM', 1])

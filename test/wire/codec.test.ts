@@ -24,7 +24,7 @@ const plainValue = fc.letrec((tie) => ({
   ),
 })).value
 
-t.test('any plain value comes back as it was', async (t) => {
+t.test('any plain value survives a round trip', async (t) => {
   fc.assert(
     fc.property(plainValue, (value) => {
       const bytes = encode(value)
@@ -37,7 +37,7 @@ t.test('any plain value comes back as it was', async (t) => {
   )
 })
 
-t.test('what is kept of an encoded value never keeps much more than itself', async (t) => {
+t.test('an encoded value never retains a much larger buffer', async (t) => {
   const small = (): number => encode({ op: 'small' }).buffer.byteLength
   small()
   for (const sizeBytes of [70_000, 300_000, 1_400_000]) {
@@ -66,7 +66,7 @@ t.test('mutated bytes decode to a value or to ERR_SKEIN_BAD_MESSAGE, never to an
   t.ok(refused > 100, `${refused} of 2,000 refused`)
 })
 
-t.test('random bytes never do more than be refused', async (t) => {
+t.test('random bytes either decode or are refused cleanly', async (t) => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const fault = scan(bytes)
@@ -122,7 +122,7 @@ t.test('a 64-bit integer beyond the safe ones arrives inexact, for the readers t
   t.equal(decode(Buffer.from('cf0020000000000000', 'hex'), limitBytes), 2 ** 53)
 })
 
-t.test('what is not plain data is a bug of the sender', async (t) => {
+t.test('encoding anything except plain data throws SkeinBug', async (t) => {
   t.throws(() => encode({ key: Symbol('x') }), SkeinBug)
   const circle: { self?: unknown } = {}
   circle.self = circle

@@ -12,7 +12,7 @@ import {
   readFrame,
 } from '../../lib/wire/index.js'
 
-t.test('channel numbers are their places, each once', async (t) => {
+t.test('each channel number equals its index in the table', async (t) => {
   t.strictSame(
     Object.values(channels).map(({ number }) => number),
     [0, 1, 2, 3, 4, 5, 6, 7],
@@ -51,7 +51,7 @@ t.test('a message that grows over its channel bound is refused before it is whol
   )
 })
 
-t.test('a message in crumbs is refused, also when they add up to nothing', async (t) => {
+t.test('tiny fragments are refused, including empty ones', async (t) => {
   const [piece, last] = framesOf(1, channels.rpc, new Uint8Array(framePieceMinBytes + 1), framePieceMinBytes)
   const assembler = new Assembler()
   t.equal(assembler.add(readFrame(piece as Uint8Array)), undefined)

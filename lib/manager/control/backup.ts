@@ -1,4 +1,4 @@
-/** A backup of this manager's own tables: any manager has all of them, so the leader is spared. */
+/** Makes a backup from this manager's own tables. Every manager has the full state, so the leader need not do the work. */
 import { setImmediate } from 'node:timers/promises'
 import { backupBytes } from '../../backup/index.js'
 import type { Clock } from '../../base/clock.js'
@@ -10,17 +10,18 @@ import type { Store } from '../../store/store.js'
 export interface BackupWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'rows'>
-  /** How long a leader is waited for. */
+  /** How long to wait for a leader. */
   readonly leaderWaitMs: number
   /** As `ControlWorld.linearizable`. */
   linearizable(deadlineMs: number): Promise<void>
-  /** The value of a secret, in clear. @throws {SkeinError} ERR_SKEIN_CORRUPT */
+  /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
   openSecret(secret: Secret): Uint8Array
 }
 
 /**
- * Holds every write that was acknowledged before the call, and is of one moment however long it is read.
- * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still being founded), ERR_SKEIN_CORRUPT (a secret does not open)
+ * Streams a consistent snapshot that includes every write acknowledged before the call.
+ * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION (the cluster is still being founded), ERR_SKEIN_CORRUPT (a
+ * secret cannot be decrypted)
  */
 export async function* backup(
   world: BackupWorld,
@@ -36,7 +37,7 @@ export async function* backup(
   for (const piece of backupBytes(source, key)) {
     if (signal?.aborted) return
     yield piece
-    // Heartbeats and elections get their turn between pieces, also where the reader never waits.
+    // Yield to the event loop between chunks, so that a fast reader cannot starve heartbeats and elections.
     await setImmediate()
   }
 }

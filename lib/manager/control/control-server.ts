@@ -12,15 +12,16 @@ import { watch, watchWhileLed } from './watch.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers } from './writer.js'
 
-/** Between two tries of a call whose leader just went away. */
+/** The longest wait between two attempts of a call after the leader was lost. */
 const retryMs = 100
 
 /** Ends an attempt for which no leader is known. Callers never see this error. */
 const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { leader: undefined })
 
 /**
- * ControlApi carried out: on the leader against the store, elsewhere by asking the leader. Reads without a quorum answer from this
- * manager's own tables, marked stale; writes then end with ERR_SKEIN_NO_QUORUM after a few election timeouts.
+ * Routes control verbs. The leader executes them (see `verbs.ts`), and a follower forwards them to the leader. Without quorum,
+ * reads are answered from the local tables and marked stale. Writes then fail with ERR_SKEIN_NO_QUORUM after a few election
+ * timeouts.
  */
 export class ControlServer implements ControlCaller {
   readonly #world: ControlWorld
@@ -34,7 +35,7 @@ export class ControlServer implements ControlCaller {
     this.#verbs = verbTable(world)
   }
 
-  /** From an operator, a client or this process: goes to whoever leads, and again if that changes. */
+  /** The entry point for operators, clients and this process. */
   async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     if (verb === 'status') return this.#world.status() as ControlVerbs[V][1]
     if (wantsStale(params) && !this.#world.isStopped()) return this.#stale(verb, params)
@@ -70,7 +71,7 @@ export class ControlServer implements ControlCaller {
         if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
         throw withoutLeader(verb, this.#world.status().quorum, lastError)
       }
-      await this.#world.leaderNews(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
+      await this.#world.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
       // A slow leader may use the caller's whole deadline. The call ends early only if there is no leader.
       if (this.#world.leading()) giveUpMs = endMs
       checkActive()
@@ -84,17 +85,18 @@ export class ControlServer implements ControlCaller {
     return this.#ask(leader, verb, params, head)
   }
 
-  /** Another manager can be asked, under the same request id where the outcome is open. */
+  /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
   #stopped(verb: Verb, lastError: unknown): SkeinError {
     if (!isOpen(verb, lastError)) return new SkeinError('ERR_SKEIN_STOPPED', `${verb}: this peer has stopped`, { what: 'peer' })
     const { node } = this.#world.status()
-    const words = `${verb}: this peer manages no more, and no answer has come; it may have happened`
+    const words = `${verb}: this peer stopped being a manager before the answer arrived; it may have happened`
     return new SkeinError('ERR_SKEIN_LINK_LOST', words, { node }, { cause: lastError })
   }
 
   /**
-   * The leader's answer, waited for only while it leads: one that fell silent gives none, and its heir can be asked under the same
-   * request id. @throws {SkeinError} ERR_SKEIN_LINK_LOST (another leads, or nobody; the outcome is unknown) and what it throws
+   * Forwards a call, and abandons it if the leader changes. The old leader may never answer, and the new leader can be asked
+   * with the same request id.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
   async #ask<V extends Verb>(leader: string, verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     const { clock, forward, leaderNode } = this.#world
@@ -114,7 +116,7 @@ export class ControlServer implements ControlCaller {
     }
   }
 
-  /** Only as leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   async carryOut<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     if (verb === 'status') return this.#world.status() as ControlVerbs[V][1]
     if (!this.#world.leading()) {
@@ -127,7 +129,7 @@ export class ControlServer implements ControlCaller {
     return await this.#verbs[verb](params, head)
   }
 
-  /** Lists are answered one in each turn of the event loop: of hundreds whose reads one round confirmed, heartbeats would wait for all. */
+  /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
   async #listTurn(): Promise<void> {
     this.#lists = this.#lists.then(() => setImmediate())
     await this.#lists
@@ -146,7 +148,7 @@ export class ControlServer implements ControlCaller {
     return this.carryOutStream(verb, params, signal)
   }
 
-  /** For who came over a link and can go on with another manager: a watch ends after a few elections without a leader. */
+  /** Like `stream`, for remote callers that can switch managers. A watch ends after a few elections without a leader. */
   streamWhileLed<V extends StreamVerb>(
     verb: V,
     params: ControlStreams[V][0],
@@ -170,7 +172,7 @@ export class ControlServer implements ControlCaller {
     return logs(this.#world, params as ControlStreams['logs'][0], signal) as AsyncIterable<ControlStreams[V][1]>
   }
 
-  /** A leader that has lost its majority but not yet its term says so at once instead of leaving the outcome open. */
+  /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
   #refuseWithoutQuorum(verb: Verb): void {
     const { voters, reachable } = this.#world.status().quorum
     if (reachable > voters / 2) return
@@ -184,7 +186,7 @@ export class ControlServer implements ControlCaller {
     )
   }
 
-  /** From this manager's own tables, and says so. */
+  /** Answers from this manager's own tables and marks the answer as stale. */
   async #stale<V extends Verb>(verb: V, params: ControlVerbs[V][0]): Promise<ControlVerbs[V][1]> {
     const answer = await this.#verbs[verb](params, { requestId: 'stale', deadlineMs: this.#world.leaderWaitMs })
     return (verb === 'kv.get' ? answer : { ...(answer as object), stale: true }) as ControlVerbs[V][1]
@@ -196,7 +198,7 @@ function wantsStale(params: object): boolean {
   return 'stale' in params && params.stale === true
 }
 
-/** A try ended so that the write may have happened. Of a read nothing stays open. */
+/** True if an attempt left the outcome of a write unknown. Always false for a read. */
 function isOpen(verb: Verb, lastError: unknown): boolean {
   return !readVerbs.has(verb) && retryClassOf(lastError) === 'unknown'
 }
@@ -205,12 +207,12 @@ function outcomeUnknown(verb: Verb, { requestId }: CallHead, cause: unknown): Sk
   return unknownOutcome(verb, requestId, cause, 'the leader went away before it answered')
 }
 
-/** No leader was found in time. Whether managers are missing is another question: this one may be cut off from the leader alone. */
+/** The error when no leader was found in time. Either too few managers are up, or this manager cannot reach the leader. */
 function withoutLeader(verb: Verb, { voters, reachable }: Status['quorum'], cause: unknown): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
   const needed = Math.floor(voters / 2) + 1
   const why =
     reachable < needed
       ? `no leader; ${reachable} of ${voters} managers reachable, ${needed} needed. Bring managers back`
-      : `this manager knows no leader, though ${reachable} of ${voters} managers seem reachable: it may be cut off, or they elect one. Ask another one, or try again`
+      : `this manager knows no leader, though ${reachable} of ${voters} managers seem reachable: it may be cut off, or an election is in progress. Ask another manager, or try again`
   return new SkeinError('ERR_SKEIN_NO_QUORUM', `${verb} refused: ${why}`, { voters, reachable }, { cause })
 }

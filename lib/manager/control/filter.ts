@@ -1,12 +1,12 @@
 import type { Filter } from '../../api/types.js'
 
-/** Lists come in the order of names, in which people look for them. By UTF-16 code units: the same on every manager. */
+/** Orders lists by name. Compares UTF-16 code units, so the order is the same on every manager. */
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   if (a.name === b.name) return 0
   return a.name < b.name ? -1 : 1
 }
 
-/** Whether an object is one of those asked for: by the beginning of its name, and by labels it has to carry. Pure. */
+/** True if the object matches the filter's name prefix and has all its labels. */
 export function fits(
   { name, labels = {} }: { readonly name: string; readonly labels?: Readonly<Record<string, string>> | undefined },
   filter: Filter,

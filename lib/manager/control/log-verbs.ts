@@ -17,7 +17,7 @@ export async function* logs(
   yield* mergeLogs({ store, tasks: logTasks(world, request), open }, request, signal)
 }
 
-/** Looked up once: a service that is removed while somebody follows it has tasks that end, and then none. */
+/** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
 function logTasks(world: ControlWorld, request: ControlStreams['logs'][0]): () => readonly TaskRecord[] {
   const { store } = world
   if (request.service !== undefined) {

@@ -10,19 +10,19 @@ type Line = Omit<LogLine, 'task' | 'node'>
 
 export interface LogSources {
   readonly store: Pick<Store, 'view' | 'onChange'>
-  /** The tasks whose lines are asked for, as of now. */
+  /** The tasks that currently match the request. */
   tasks(): readonly Task[]
   open(task: string, node: string, signal: AbortSignal): AsyncIterable<Line>
 }
 
-/** Of lines waiting for a slow reader; past it the nodes wait. */
+/** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
 const waitingCharsMax = 256 * 1024
-/** Of all lines of one answer. */
+/** The size limit of one sorted answer, which is held in memory. */
 const charsMax = 256 * 1024 * 1024
 
 /**
- * The lines of several tasks as one stream. Without `follow` they come sorted by time and the stream ends; with it they come as they
- * arrive, tasks that appear later join in, and the stream ends with the signal. A node that cannot be asked is named in a line of its own.
+ * Merges the logs of several tasks. Without `follow`, the lines are sorted by time and the stream ends. With `follow`, lines
+ * come in arrival order, new tasks are included, and the stream ends on abort. An unreachable node is reported in a log line.
  */
 export async function* mergeLogs(
   sources: LogSources,
@@ -30,7 +30,7 @@ export async function* mergeLogs(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
   const stop = new AbortController()
-  setMaxListeners(0, stop.signal) // one for each task whose lines are asked for
+  setMaxListeners(0, stop.signal) // each task adds a listener
   const onAbort = (): void => stop.abort(signal?.reason)
   signal?.addEventListener('abort', onAbort, { once: true })
   if (signal?.aborted) onAbort()
@@ -49,17 +49,17 @@ export async function* mergeLogs(
       }
     } catch (error) {
       if (stop.signal.aborted) return
-      // Its node has not heard of it yet, and it has said nothing: the next news of it leads here again.
+      // The node has not received the task yet, so there are no logs. The task's next change triggers a retry.
       isEarly = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && !isTerminal(task.observed)
       if (isEarly) return
-      const text = `[skein] the lines of ${id} on ${nodeName} are not to be had: ${messageOf(error)}`
+      const text = `[skein] the lines of ${id} on ${nodeName} are unavailable: ${messageOf(error)}`
       await lines.push(named({ stream: 'stderr', at: new Date(), text }))
     } finally {
       open--
       if (isEarly) {
         opened.delete(id)
-        const isNews = sources.tasks().some(({ handle, version }) => handle === task.handle && version !== task.version)
-        if (isNews && request.follow) openNew()
+        const hasChanged = sources.tasks().some(({ handle, version }) => handle === task.handle && version !== task.version)
+        if (hasChanged && request.follow) openNew()
       }
       if (open === 0 && !request.follow) lines.end()
     }
@@ -87,8 +87,8 @@ export async function* mergeLogs(
 }
 
 /**
- * Of each task no more than `tail` lines, whatever its node sends; and no more of all than this manager can hold: the stream ends there, and
- * says so.
+ * Sorts the lines by time. Keeps at most `tail` lines per task, even if a node sends more. Beyond `charsMax`, stops reading and
+ * adds a notice.
  */
 async function sorted(lines: AsyncIterable<LogLine>, tail = Number.POSITIVE_INFINITY): Promise<readonly LogLine[]> {
   const byTask = new Map<string, LogLine[]>()
@@ -106,10 +106,10 @@ async function sorted(lines: AsyncIterable<LogLine>, tail = Number.POSITIVE_INFI
   return [...byTask.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
 }
 
-/** An empty line takes room too. */
+/** Includes a fixed overhead, because an empty line uses memory too. */
 const sizeOf = ({ text }: LogLine): number => text.length + 100
 
-/** A bounded hand-over between several writers, who wait when it is full, and one reader. */
+/** A bounded queue with several writers and one reader. Writers wait while the queue is full. */
 class Channel<T> implements AsyncIterable<T> {
   readonly #limit: number
   readonly #sizeOf: (item: T) => number

@@ -8,30 +8,30 @@ import { resolveNode } from '../../store/index.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
-import { type Lights, presentNode } from './present.js'
+import { type LiveFacts, presentNode } from './present.js'
 import type { Handlers, Writer } from './writer.js'
 
 export interface NodeVerbsWorld extends RetireWorld, Writer {
-  readonly lights: Lights
+  readonly facts: LiveFacts
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
 }
 
-/** In a longer list only managers say more than how busy they are: the list of as many nodes as there may be has to fit one message. */
+/** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
 const wholeLoadsMax = 5_000
 
 type NodeVerb = Extract<keyof ControlVerbs, `nodes.${string}`>
 
 export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
-  const { clock, store, lights, submit, once } = world
+  const { clock, store, facts, submit, once } = world
   const view = () => store.view()
-  const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), lights)
+  const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), facts)
   return {
     'nodes.list': async () => {
       const nodes = [...view().nodes()].sort(byName)
-      const items = nodes.map((each) => presentNode(view(), each, lights))
+      const items = nodes.map((each) => presentNode(view(), each, facts))
       const isLong = nodes.length > wholeLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
@@ -57,14 +57,14 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
     'nodes.remove': async ({ ref, force }, head) =>
       await once(head, async () => {
         const record = resolveNode(view(), ref)
-        // First what no force helps against.
+        // Check first what `force` cannot override.
         world.checkRemovable(record)
         if (record.state !== 'down' && !force) {
           const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
           throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
         }
         const endMs = clock.now() + head.deadlineMs
-        // Somewhat less than the caller waits: it is to hear what became of it.
+        // Use less than the caller's deadline, so that the caller receives the outcome.
         await retire(world, record, { ...head, deadlineMs: Math.ceil(head.deadlineMs * 0.9) })
         await submit([{ op: 'node.remove', id: record.id }], { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
       }),

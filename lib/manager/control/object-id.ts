@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** 12 characters of [0-9a-z] from a request id: a retried create names the same object. */
+/** Derives an object id from a request id, so that a retried create refers to the same object. */
 export function idFrom(requestId: string): string {
   const digest = createHash('sha256').update(requestId).digest()
   return BigInt(`0x${digest.toString('hex')}`)

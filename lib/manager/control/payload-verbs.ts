@@ -1,6 +1,6 @@
 /**
- * The verbs about secrets and configs. A secret's value comes in once and is sealed before anything else hears of it; no verb ever
- * answers with one. A config lies open: who operates the cluster may read it.
+ * The verbs about secrets and configs. A secret's value is encrypted before it reaches the store, and no verb returns it.
+ * Operators may read a config's data.
  */
 
 import type { ControlVerbs } from '../../api/control.js'
@@ -17,7 +17,7 @@ import type { Handlers, Writer } from './writer.js'
 
 export interface PayloadVerbsWorld extends Writer {
   view(): View
-  /** The value of a secret as only managers can read it. */
+  /** Encrypts a secret's value so that only managers can read it. */
   seal(id: string, data: Uint8Array): Uint8Array
 }
 
@@ -79,7 +79,7 @@ function checked(kind: PayloadKind, { name, labels, data }: NewPayload): NewPayl
   return { name: checkPayloadName(name), labels: checkLabels(labels), data: checkPayload(kind, data) }
 }
 
-/** Never its value, sealed or not. */
+/** Omits the value, even in encrypted form. */
 function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs }: SecretRecord): Secret {
   return { id, name, labels, version, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
 }

@@ -8,15 +8,15 @@ import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/t
 import { heldUpdate, isAway, isNodeAway } from '../../orchestrator/index.js'
 import type { KeyValue, View } from '../../store/view.js'
 
-/** What the records alone do not say: raft's view of members, what nodes gossip of themselves, and the leader's reasons. */
-export interface Lights {
+/** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
+export interface LiveFacts {
   readonly leader: string | undefined
   raftRole(raftId: number): Node['raft']
   load(node: string): NodeLoad | undefined
   /** Why a pending task is not placed; known on the leader. */
   pendingWhy(task: TaskRecord): string | undefined
   current(view: View, task: TaskRecord): boolean
-  /** How its slot came to rest with this task; undefined while it has not. */
+  /** How the slot ended, if this task is its final attempt. */
   slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
 }
 
@@ -37,9 +37,9 @@ export function presentService(view: View, service: ServiceRecord): Service {
   }
 }
 
-export function presentTask(view: View, task: TaskRecord, lights: Lights): Task {
+export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
   const serviceName = serviceNameOf(view, task)
-  const end = lights.slotEnd(view, task)
+  const end = facts.slotEnd(view, task)
   return {
     id: taskId(task),
     name: `${serviceName}.${task.slot}`,
@@ -55,27 +55,27 @@ export function presentTask(view: View, task: TaskRecord, lights: Lights): Task 
     nodeName: task.node === undefined ? undefined : (view.node(task.node)?.name ?? task.node),
     desired: task.desired,
     observed: task.observed,
-    why: (task.observed === 'pending' ? lights.pendingWhy(task) : heldUpdate(view, task)) ?? task.message,
+    why: (task.observed === 'pending' ? facts.pendingWhy(task) : heldUpdate(view, task)) ?? task.message,
     exitCode: task.exitCode,
-    current: lights.current(view, task),
+    current: facts.current(view, task),
     exhausted: end === 'exhausted',
     finished: end === 'finished',
     away: isAway(view, task) || isLeftBehind(view, task),
   }
 }
 
-/** It is to end, and its node is down: nobody can say whether it has. */
+/** True if the task should stop but its node is down, so its real state is unknown. */
 function isLeftBehind(view: View, { node, observed, desired }: TaskRecord): boolean {
   if (node === undefined || isTerminal(observed) || rank(desired) <= rank('running')) return false
   return view.node(node)?.state === 'down'
 }
 
-/** A removed service's tasks still show its name while they end. */
+/** Falls back to the task's spec, so that the tasks of a removed service still show its name. */
 export function serviceNameOf(view: View, task: TaskRecord): string {
   return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
 }
 
-export function presentNode(view: View, node: NodeRecord, lights: Lights): Node {
+export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   let cpuNanos = 0
   let memoryBytes = 0
   let tasks = 0
@@ -97,18 +97,18 @@ export function presentNode(view: View, node: NodeRecord, lights: Lights): Node 
     availability: node.availability,
     state: node.state,
     why: node.message,
-    leader: lights.leader === node.id,
-    raft: node.raftId === undefined ? undefined : lights.raftRole(node.raftId),
+    leader: facts.leader === node.id,
+    raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
     address: node.address,
     labels: node.labels,
     description: node.description,
     reserved: { cpus: cpuNanos / 1e9, memoryBytes },
     tasks,
-    load: lights.load(node.id),
+    load: facts.load(node.id),
   }
 }
 
-/** The default one is as old as the cluster. */
+/** The default network has no timestamps and uses the cluster's founding time. */
 export function presentNetwork(view: View, { id, name, labels, version, createdAtMs, updatedAtMs }: NetworkRecord): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0
   return {
@@ -125,13 +125,13 @@ export function presentKey({ key, value, version }: KeyValue): { key: string; va
   return { key, value, version }
 }
 
-/** Newest attempt of each slot first, then by slot: how people read `service ps`. */
+/** The order of `service ps`: by service name, then slot, then newest attempt first. */
 export function bySlotNewestFirst(a: Task, b: Task): number {
   if (a.serviceName !== b.serviceName) return a.serviceName < b.serviceName ? -1 : 1
   return a.slot - b.slot || b.generation - a.generation
 }
 
-/** A key as an object of the watch. @param atMs when the change was made: a key's record has no date of its own */
+/** Presents a key for a watch event. @param atMs the time of the change, because keys store no dates */
 export function presentKeyChange({ key, version, value }: KeyValue, atMs: number): KeyObject {
   const at = new Date(atMs)
   return { id: key, version, createdAt: at, updatedAt: at, value }
@@ -139,14 +139,14 @@ export function presentKeyChange({ key, version, value }: KeyValue, atMs: number
 
 const pageBytes = 1024 * 1024
 
-/** As many keys as one answer brings, and whether there are more. */
+/** Takes the keys that fit in one answer, and reports whether more remain. */
 export function pageOf(keys: Iterable<KeyValue>): { readonly items: readonly KeyValue[]; readonly more: boolean } {
   const items: KeyValue[] = []
   let bytes = 0
   for (const item of keys) {
     if (bytes >= pageBytes) return { items, more: true }
     items.push(item)
-    // An empty value takes room too.
+    // Add a fixed overhead, because an empty value uses space too.
     bytes += item.key.length + item.value.length + 32
   }
   return { items, more: false }

@@ -17,7 +17,7 @@ import type { Handlers, Writer } from './writer.js'
 
 export interface ServiceVerbsWorld extends Writer {
   readonly store: Store
-  /** Where a service's tasks answer, by what their nodes say. */
+  /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
 }
 
@@ -67,18 +67,21 @@ export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWor
   }
 }
 
-/** Variables from which on the steps of a request have a turn each. Calls with fewer are proposed in the order in which they came. */
+/**
+ * A request with more environment variables than this yields to the event loop between its steps. Smaller requests are proposed
+ * in arrival order.
+ */
 const variablesPerTurn = 10_000
 
-/** Lets others have their turn. Of a spec that is not checked yet, too. */
+/** Yields to the event loop if the spec is large. The spec may not have been validated yet. */
 async function pauseIfLarge({ task }: { readonly task?: Partial<ServiceSpec['task']> | null }): Promise<void> {
   if (Object.keys(task?.env ?? {}).length <= variablesPerTurn) return
-  // The first one after a message still belongs to the turn in which that was read.
+  // Yield twice: the first `setImmediate` still runs in the loop iteration that read the message.
   await setImmediate()
   await setImmediate()
 }
 
-/** Read, change, write against the version read; again if another write of the spec came between. */
+/** Changes the spec by compare-and-swap, and retries after a concurrent write. */
 async function changeSpec(
   store: Store,
   id: string,

@@ -1,4 +1,4 @@
-/** The verbs about tasks: all of them read. */
+/** The verbs about tasks. All are read-only. */
 import type { ControlVerbs } from '../../api/control.js'
 import type { Task, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
@@ -6,12 +6,12 @@ import { isSkeinError } from '../../base/errors.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
 import type { View } from '../../store/view.js'
-import { bySlotNewestFirst, type Lights, presentTask, serviceNameOf } from './present.js'
+import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
-export interface TaskVerbsWorld extends Lights {
+export interface TaskVerbsWorld extends LiveFacts {
   readonly clock: Pick<Clock, 'wallMs'>
   placement(task: TaskRecord): Why['placement']
-  /** Why a task that could run is not told to yet; known on the leader. */
+  /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
 }
 
@@ -55,13 +55,13 @@ function tasksFor(view: View, { service, node }: Filter): TaskRecord[] {
 interface Group {
   readonly service: string
   readonly name: string
-  /** From this slot on. */
+  /** The tasks in this slot and in all higher slots. */
   readonly tasksFrom: (slot: number) => Iterable<TaskRecord>
 }
 
 /**
- * The tasks after a place in the list that is ordered by service name, slot, newest attempt first. The place is made of names and numbers:
- * it stays good when the tasks around it go. Pure.
+ * Returns the page after a cursor. Tasks are ordered by service name, slot and newest attempt first. The cursor is a sort key,
+ * so it stays valid when tasks are removed. Pure.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
  */
 export function pageOfTasks(
@@ -86,7 +86,7 @@ export function pageOfTasks(
   return { tasks, next: undefined }
 }
 
-/** By name. A removed service has a group for as long as tasks of it are kept. */
+/** Returns the groups sorted by name. A removed service has a group while any of its tasks remain. */
 function groupsFor(view: View, filter: Filter): readonly Group[] {
   const { service, node } = filter
   if (service !== undefined) {
@@ -97,7 +97,7 @@ function groupsFor(view: View, filter: Filter): readonly Group[] {
   return (node === undefined ? groupsOfAll(view) : groupsOfNode(view, resolveNode(view, node).id)).sort(byName)
 }
 
-/** A page costs what is on it, however many tasks there are. */
+/** Reads tasks lazily, so the cost of a page does not grow with the total number of tasks. */
 function groupsOfAll(view: View): Group[] {
   return [...view.servicesOfTasks()].flatMap((service) => {
     const first = firstTask(view, service)
@@ -129,7 +129,7 @@ function firstTask(view: View, service: string): TaskRecord | undefined {
   return undefined
 }
 
-/** A service's id; of a removed one too, by id or name, while tasks of it are kept. */
+/** Resolves a service's id. Also finds a removed service by id or name while any of its tasks remain. */
 function serviceFor(view: View, ref: string): string {
   try {
     return resolveService(view, ref).id
@@ -142,7 +142,7 @@ function serviceFor(view: View, ref: string): string {
   }
 }
 
-/** Generations of a slot come oldest first. */
+/** Reverses the generations within each slot. The store yields them oldest first. */
 function* newestFirst(tasks: Iterable<TaskRecord>): Generator<TaskRecord> {
   let slot: TaskRecord[] = []
   for (const task of tasks) {
@@ -166,7 +166,7 @@ function placeOf({ name }: Group, task: TaskRecord): string {
   return `${name} ${taskId(task)}`
 }
 
-/** undefined: before everything. */
+/** Parses a cursor. Undefined means the start of the list. */
 function readPlace(text: string): Place | undefined {
   const parts = /^(.*) (\S+)\.(\d+)\.(\d+)$/.exec(text)
   if (parts === null) return undefined
@@ -191,9 +191,9 @@ function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
     .sort(bySlotNewestFirst)
   const placement = record.observed === 'pending' ? world.placement(record) : undefined
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
-  const wish = task.desired === 'running' ? '' : ` (wished: ${task.desired})`
-  // Looked for here alone: it goes through all tasks of the service.
+  const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
+  // Only `tasks.why` calls `waitsFor`, because it scans all tasks of the service.
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
-  const text = `${task.name} is ${task.observed}${where}${wish}: ${reason}`
+  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}`
   return { task, text, ...(placement && { placement }), history }
 }

@@ -19,7 +19,7 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     ...nodeVerbs({
       clock: world.clock,
       store,
-      lights: world,
+      facts: world,
       term: () => world.term(),
       checkRemovable: (record) => world.checkRemovable(record),
       checkDemotable: (record) => world.checkDemotable(record),

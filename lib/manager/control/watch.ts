@@ -22,15 +22,15 @@ export async function* watch(
   const changes = world.store.watch({ kinds: wanted, ...(since !== undefined && { since }), ...(signal && { signal }) })
   let isBegun = false
   for await (const change of changes) {
-    // "Nothing new" is more than this manager can know without a leader. The first mark only says where the watch begins.
+    // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
     if (isBegun && change.type === 'mark' && world.leaderNode() === undefined) continue
     isBegun = true
     const shown = presentChange(world, change)
     if (shown !== undefined) yield shown
   }
-  // Its own end would look as if nothing could change any more.
+  // If the stream ended normally, the reader would assume that no more changes can come.
   if (signal?.aborted !== true)
-    throw new SkeinError('ERR_SKEIN_STOPPED', 'this manager stops, or is none any more; go on with another', { what: 'watch' })
+    throw new SkeinError('ERR_SKEIN_STOPPED', 'this manager is stopping or was demoted; use another manager', { what: 'watch' })
 }
 
 export async function* watchWhileLed(
@@ -41,7 +41,7 @@ export async function* watchWhileLed(
 ): AsyncGenerator<Change> {
   const leaderless = new AbortController()
   const release = absence.observe(() => leaderless.abort())
-  // Not left to the reader: one that went away between two changes never comes back to here.
+  // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
   signal.addEventListener('abort', release, { once: true })
   try {
     yield* watch(world, params, AbortSignal.any([signal, leaderless.signal]))
@@ -50,8 +50,8 @@ export async function* watchWhileLed(
     signal.removeEventListener('abort', release)
   }
   if (signal.aborted) return
-  // A code after which callers have always gone on elsewhere.
-  const words = 'this manager has lost the leader, and what it tells may be old; go on with another'
+  // Callers of every release switch to another manager on this code.
+  const words = 'this manager has lost the leader, and its data may be stale; use another manager'
   throw new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
 }
 

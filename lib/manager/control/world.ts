@@ -6,27 +6,27 @@ import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
-import type { Lights } from './present.js'
+import type { LiveFacts } from './present.js'
 
-export interface ControlWorld extends Lights {
+export interface ControlWorld extends LiveFacts {
   readonly clock: Clock
   readonly store: Store
-  /** How long a call waits for a leader before it says that there is none: several elections long. */
+  /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status
   /** True while this manager leads and its duties run. */
   leading(): boolean
-  /** Aborts when its present leadership ends. */
+  /** Aborts when this manager's current leadership ends. */
   term(): AbortSignal
-  /** True from when it takes part no more. */
+  /** True once this manager has stopped taking part in Raft. */
   isStopped(): boolean
   /** Node id of the leader as this manager knows it. */
   leaderNode(): string | undefined
   /** Resolves when the leader may have changed, or after `waitMs`. */
-  leaderNews(waitMs: number, signal: AbortSignal | undefined): Promise<void>
-  /** A point in the log no older than this moment. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
+  leaderChange(waitMs: number, signal: AbortSignal | undefined): Promise<void>
+  /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
   linearizable(deadlineMs: number): Promise<void>
-  /** A call to another manager's control server. */
+  /** Sends a call to another manager's control server. */
   forward<V extends Verb>(node: string, verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]>
   forwardStream<V extends StreamVerb>(
     node: string,
@@ -38,18 +38,18 @@ export interface ControlWorld extends Lights {
   rotateToken(role: NodeRole, requestId: string): Promise<void>
   authority(): CertificateAuthority
   rotateRoot(requestId: string): Promise<void>
-  /** The value of a secret as only managers can read it. */
+  /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
-  /** That value again. @throws {SkeinError} ERR_SKEIN_CORRUPT */
+  /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
   openSecret(secret: Secret): Uint8Array
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
-  /** Why a task that could run is not told to yet; known on the leader. */
+  /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
-  /** Where a service's tasks answer, by what their nodes say. */
+  /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
   agentLogs(
     node: string,

@@ -11,15 +11,15 @@ export interface EphemeralKeeperWorld {
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly clock: Clock
   readonly logger: Logger
-  /** Milliseconds for which this leader has missed a node, by its monotonic clock. */
+  /** Milliseconds since this leader last had contact with the node, on its monotonic clock. */
   silence(node: string): number
 }
 
-/** So long one that is down is still shown, for who wants to know what became of it. */
+/** How long a down ephemeral worker stays listed, so that operators can see what happened to it. */
 export const shownMs = 24 * 3_600_000
 const lookMs = 600_000
 
-/** Forgets workers that kept nothing and are long gone: each start of such a one is a new node, and they would pile up. */
+/** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
 export class EphemeralKeeper implements Duty {
   readonly name = 'ephemeral nodes'
   readonly #world: EphemeralKeeperWorld
@@ -40,7 +40,7 @@ export class EphemeralKeeper implements Duty {
     await this.#work
   }
 
-  /** Never rejects: whom it could not forget now it finds again. */
+  /** Never rejects. The next pass finds any nodes that could not be deleted. */
   async #look(): Promise<void> {
     const { store, clock, logger, silence } = this.#world
     const nowMs = clock.wallMs()

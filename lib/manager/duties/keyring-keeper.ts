@@ -12,19 +12,19 @@ export interface KeyringKeeperWorld {
   readonly logger: Logger
 }
 
-/** Before a rotation that could not be recorded is tried again. */
+/** The delay before retrying a rotation that failed to commit. */
 const againMs = 5_000
-/** It is looked at least so often: while a machine sleeps its timers do, and its clock goes on. */
+/** The longest time between checks. Timers pause while a machine is suspended, but the wall clock advances. */
 const lookMs = 60_000
 
-/** Makes the first keys of datagrams, and the next ones in time: sooner after a node was removed. */
+/** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
 export class KeyringKeeper implements Duty {
   readonly name = 'keyring'
   readonly #world: KeyringKeeperWorld
   #unwatch: (() => void) | undefined
   #cancel: (() => void) | undefined
   #work: Promise<void> | undefined
-  /** By this process's own clock the next rotation is due then at the latest: a wall clock that was ahead and is put right does not put it off. */
+  /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
   #dueMs = Number.POSITIVE_INFINITY
 
   constructor(world: KeyringKeeperWorld) {
@@ -70,7 +70,7 @@ export class KeyringKeeper implements Duty {
       if (this.#unwatch !== undefined) this.#look()
     } catch (error) {
       this.#work = undefined
-      logger.warn({ error: messageOf(error) }, 'the keys of datagrams could not be rotated; trying again')
+      logger.warn({ error: messageOf(error) }, 'the datagram keys could not be rotated; trying again')
       this.#lookIn(againMs)
     }
   }

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.js'
 
-/** Work that runs on the leader only: begins with the term, ends with it, any number of times. */
+/** Work that runs only on the leader. A duty starts when leadership is gained and stops when it is lost. */
 export interface Duty {
   readonly name: string
   start(): void
@@ -8,8 +8,8 @@ export interface Duty {
 }
 
 /**
- * Begins the duties on gaining the term and ends them on losing it, in order and never overlapping: a term's duties have all
- * ended before the next term's begin, however fast leadership comes and goes.
+ * Starts the duties in order on gaining leadership, and stops them in reverse on losing it. One term's duties all stop before
+ * the next term's duties start, however quickly leadership changes.
  */
 export class Leadership {
   readonly #make: (term: number) => readonly Duty[]
@@ -21,7 +21,7 @@ export class Leadership {
   #isStopped = false
   #work: Promise<void> = Promise.resolve()
 
-  /** @param begun called when the duties of a term run */
+  /** @param begun called once a term's duties have started */
   constructor(
     make: (term: number) => readonly Duty[],
     onError: (error: unknown) => void,

@@ -11,10 +11,10 @@ export interface LevelKeeperWorld {
   readonly logger: Logger
 }
 
-/** Before a rise that could not be recorded is tried again. */
+/** The delay before retrying a level change that failed to commit. */
 const againMs = 1_000
 
-/** Leader's duty: raises the cluster's level once all managers understand the next one and no operator holds it. */
+/** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
 export class LevelKeeper implements Duty {
   readonly name = 'level'
   readonly #world: LevelKeeperWorld

@@ -4,7 +4,7 @@ import type { Store } from '../../store/store.js'
 import type { JoinServer } from '../joining/join-server.js'
 import type { Duty } from './leadership.js'
 
-/** Retires the old root once nobody who is up needs it; looks whenever a node or the cluster's record changes. */
+/** Retires the old root certificate once no live node needs it. Checks after every change to a node or the cluster record. */
 export class RootKeeper implements Duty {
   readonly name = 'root rotation'
   readonly #store: Store
@@ -41,7 +41,7 @@ export class RootKeeper implements Duty {
     })
   }
 
-  /** Never rejects: what fails now is looked at again with the next change. */
+  /** Never rejects. A failed step is retried at the next change. */
   async #step(): Promise<void> {
     if (this.#store.view().cluster === undefined) return
     try {

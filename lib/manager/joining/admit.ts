@@ -19,7 +19,7 @@ export function admit(view: View, { node, role, key }: Identity, version: number
     const words = `certificate (wrong-role): node ${node} is a manager, and this key is from before; start it again to show its own`
     return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
   }
-  // A retired root's key may be in wrong hands: of what it issued only the keys that are on record count.
+  // A retired root's key may be compromised. Accept its certificates only for keys in the node's record.
   if (role !== 'returning' || isOnRecord(view, node, key)) return undefined
   if (node === '') return outdatedClient()
   const words = 'certificate (retired-root): its root is retired; its key is not on record; join again with an empty directory'

@@ -8,7 +8,7 @@ import { certificateFacts } from './join-server.js'
 export function foundingOps(cluster: string, { access, members }: Founding): readonly Op[] {
   return [
     { op: 'cluster.found', id: cluster, access, settings: defaultClusterSettings },
-    // Alone it knows what all managers understand.
+    // A sole founder knows that all managers support its level.
     ...(members.length === 1 ? [{ op: 'cluster.level', level: releaseLevel } as const] : []),
     ...members.flatMap(({ certificate, ...member }) => [
       { op: 'node.create', role: 'manager', ...member } as const,

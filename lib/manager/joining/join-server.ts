@@ -50,24 +50,24 @@ const raftIdBound = 2 ** 48 - 1
 export interface JoinWorld {
   readonly store: Store
   readonly random: Random
-  /** Unseals what is secret in the record. */
+  /** Decrypts the secret parts of the cluster record. */
   readonly dataKey: Uint8Array
   wallMs(): number
   managers(): readonly ManagerAddress[]
-  /** Resolves when the tables hold all that any leader had committed. */
+  /** Resolves when the tables include every write committed before the call. */
   confirm(): Promise<void>
-  /** Raft ids that are or were in the configuration; never given again. */
+  /** True if this Raft id is or was in the configuration. Ids are never reused. */
   raftIdTaken(id: number): boolean
-  /** Before a newcomer gets its record: a lost manager makes room for it. @throws {SkeinError} ERR_SKEIN_PRECONDITION: not yet */
+  /** Removes a dead manager that the joining node replaces. @throws {SkeinError} ERR_SKEIN_PRECONDITION (retry later) */
   replaceLost?(request: JoinRequest): Promise<void>
 }
 
-/** Who comes in, and with what certificate. Issuing to clients is any manager's; whatever changes the record is the leader's. */
+/** Admits nodes and issues certificates. Any manager can certify clients. Only the leader can change the replicated state. */
 export class JoinServer implements JoinApi {
   readonly #world: JoinWorld
-  /** As of one state of the tables: asked for every member that listens. */
+  /** Cached per version of the tables, because every subscribed member needs this list. */
   #called: { readonly at: number; readonly nodes: readonly string[] } | undefined
-  /** The keys of datagrams as last unsealed. */
+  /** Caches the decrypted datagram keys. */
   #opened: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
 
   constructor(world: JoinWorld) {
@@ -87,13 +87,13 @@ export class JoinServer implements JoinApi {
     if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
     else await this.#world.replaceLost?.(request)
     const { publicKey, address } = request
-    // In one command with its key: nobody who hears of the record in between can say to be the one it is of.
+    // Create the record and register its key in one command, so that no other caller can claim the node id in between.
     const create = known === undefined ? [this.#recordOf(request)] : renamed(known, request)
     let certificate: Uint8Array
     try {
       certificate = await this.#certify(known ?? request, { publicKey, keyBefore: undefined }, address, create)
     } catch (error) {
-      // It had asked before, and that was still on its way into the record when it asked again.
+      // An earlier attempt by the same node committed while this attempt was in progress.
       if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
       throw error
     }
@@ -118,9 +118,9 @@ export class JoinServer implements JoinApi {
     this.#refuseRemoved(node)
     const known = this.#node(node)
     refuseOldKey(known, keyBefore)
-    // Others dial a manager: one that was promoted and started anew without an address stays a worker until it has one.
+    // Managers must be dialable. A promoted node that restarted without an address stays a worker until it has one.
     const raftId = known.becoming === 'manager' && known.address !== '' ? this.#newRaftId() : undefined
-    // In one command with its certificate: a raft id is given only to who is told of it, or asks again and finds it on record.
+    // Commit the Raft id together with the certificate. If the answer is lost, a retry finds the same id in the record.
     const record: Node = raftId === undefined ? known : { ...known, role: 'manager', raftId }
     const become = raftId === undefined ? [] : [{ op: 'node.become', id: node, role: 'manager', raftId } as const]
     const certificate = await this.#certify(record, { publicKey: request.publicKey, keyBefore }, record.address, become)
@@ -129,18 +129,18 @@ export class JoinServer implements JoinApi {
   }
 
   /**
-   * This node has linked with this key: if it is its latest, the one it asked for that with is good for nothing any more. A worker's old
-   * key would else become a manager by a renewal, once that worker was promoted. Never rejects.
+   * Called when a node links with `key`. If that is its latest key, the previous key is revoked. Otherwise a promoted worker's
+   * old key could be renewed into a manager certificate. Never rejects.
    */
   async seen({ node, key }: Pick<Identity, 'node' | 'key'>): Promise<void> {
     const { certificate } = this.#world.store.view().node(node) ?? {}
     if (certificate?.before === undefined || certificate.key !== key) return
-    await this.#world.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // its next link tells again
+    await this.#world.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // retried on the next link
   }
 
   /**
-   * Of a secret that nobody knows this manager may not have heard yet: it is looked at again with all that was committed.
-   * @returns the record whose token it is
+   * Throws if the token's secret is wrong. An unknown secret may be new, so this manager catches up and checks again.
+   * @returns the cluster record against which the token was verified
    */
   async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
     const look = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
@@ -152,12 +152,12 @@ export class JoinServer implements JoinApi {
     return cluster
   }
 
-  /** A client's certificate: a newcomer's by its token, a peer's client by the peer's own role. A token that is known needs no quorum. */
+  /** Issues a client certificate for the token's role, or else the calling peer's role. A known token needs no quorum. */
   async credential(caller: Pick<Identity, 'role'>, request: CredentialRequest, binding: Uint8Array): Promise<CredentialAnswer> {
     const { token } = request
     if (token === undefined && caller.role === 'newcomer')
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', 'a newcomer needs a join token', { role: caller.role, verb: 'join.credential' })
-    // By the record that has this token: a root that was made meanwhile, against who has it, certifies nobody for it.
+    // Issue from the record that verified the token. A root created meanwhile to lock out that token must not sign for it.
     const { id, access } = token === undefined ? this.#cluster() : await this.#refuseSecret(token.role, token.secret)
     checkProof('credential', request.id, request, binding)
     const role: CertifiedRole = (token?.role ?? caller.role) === 'manager' ? 'operator' : 'app'
@@ -166,8 +166,9 @@ export class JoinServer implements JoinApi {
   }
 
   /**
-   * A certificate for the manager that asks itself, on no record and valid for 12 h, or until `untilMs` if that is later: when its own is
-   * not in time nobody lets it in, and a renewal needs the others, whose own may have ended too. Undefined before the first record.
+   * Issues this manager a temporary, unrecorded certificate, valid for 12 h or until `untilMs` if that is later. With an invalid
+   * certificate it cannot link, yet renewal needs the other managers, whose certificates may have expired too. Returns undefined
+   * before the cluster record exists.
    */
   stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
     const { cluster } = this.#world.store.view()
@@ -176,7 +177,10 @@ export class JoinServer implements JoinApi {
     return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifeMs)
   }
 
-  /** What every member must know; who is none by its certificate gets no keys. @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded */
+  /**
+   * Trust data for one caller. The datagram keys are included for members only.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded
+   */
   trust(to: 'member' | 'stranger'): TrustNews {
     const cluster = this.#cluster()
     const { id, access, demotedNodes, version } = cluster
@@ -191,32 +195,32 @@ export class JoinServer implements JoinApi {
     }
   }
 
-  /** What members must know of certificates and keys: all of it at once, and again whenever it changed. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+  /** Yields the full trust data at once and again after every change. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
   async *trustNews(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustNews> {
     const { store } = this.#world
     const since = store.view().version
     let news = this.trust(to)
     yield news
     for await (const _ of store.watch({ kinds: ['cluster'], since, signal })) {
-      // Changes that piled up are told once, and those that are nobody's version with the next that is one. What is not told is not made: it may be long.
+      // Send one update per version of the cluster record. Compare first, because an update may be large to build.
       if (this.#cluster().version === news.version) continue
       news = this.trust(to)
       yield news
     }
   }
 
-  /** Milliseconds until the keys of datagrams are to be rotated; 0: now, or there are none yet. */
+  /** Milliseconds until the datagram keys must be rotated. Zero if rotation is due or no keys exist yet. */
   get rotationDueInMs(): number {
     const { access, removedNodes } = this.#cluster()
     return access.keyring === undefined ? 0 : rotationDueInMs(access.keyring, this.#world.wallMs(), removedNodes.length)
   }
 
-  /** The next keys of datagrams, or the first. */
+  /** Rotates the datagram keys, or creates the first keys. */
   async rotateKeyring(): Promise<void> {
     await this.#changeAccess((access) => withNextKeyring(access, this.#authority(), this.#cluster().removedNodes.length))
   }
 
-  /** The roots, for people. */
+  /** Describes the root certificates for `ca.show`. */
   describe(): CertificateAuthority {
     const { access } = this.#cluster()
     const step = rotationStep(access, this.#world.store.view().nodes())
@@ -228,20 +232,21 @@ export class JoinServer implements JoinApi {
     return { roots, waitingFor: step.type === 'waiting' ? step.nodes : [] }
   }
 
-  /** A new secret for this token; the old one is refused from now on. */
+  /** Replaces the token's secret. The old secret is refused from now on. */
   async rotateToken(role: NodeRole, requestId?: string): Promise<void> {
     await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), requestId)
   }
 
   /**
-   * A new root issues from now on, and the manager's token is another one. It is not told to who asked: a thief who rotates ends himself.
+   * Adds a new issuing root and replaces the manager token. The new token is not returned, so a caller with stolen credentials
+   * locks itself out.
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
    */
   async rotateRoot(requestId?: string): Promise<void> {
     await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), requestId)
   }
 
-  /** Retires roots nobody who is up needs any more. */
+  /** Retires the roots that no live node needs. */
   async stepRotation(): Promise<void> {
     const { access } = this.#cluster()
     if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
@@ -253,7 +258,7 @@ export class JoinServer implements JoinApi {
     await this.#world.store.submit(ops, { by: 'leader', ...(requestId !== undefined && { requestId }) })
   }
 
-  /** Also those who are managers already: one whose answer got lost in a crash knows nothing of it. */
+  /** Lists nodes being promoted and current managers. A node that crashed before the answer may not know it is a manager. */
   #calledNodes(): readonly string[] {
     const view = this.#world.store.view()
     if (this.#called?.at !== view.version) {
@@ -281,7 +286,7 @@ export class JoinServer implements JoinApi {
     return { op: 'node.create', id, role, raftId, name, address, availability, labels, ...its }
   }
 
-  /** With its version: an answer that was long on its way takes back no later news. */
+  /** Includes the version, so that a delayed answer cannot overwrite newer trust data. */
   #trustNow(): Pick<JoinAnswer, 'trust' | 'version'> {
     const { id, access, version } = this.#cluster()
     return { trust: trustOf(id, access), version }
@@ -337,7 +342,7 @@ export class JoinServer implements JoinApi {
     })
   }
 
-  /** A join token is no proof of being a certain node: only that node's key is. */
+  /** A join token does not prove a node's identity. Only the node's key does. */
   #refuseOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
     if (certificate?.key === fingerprint(publicKey)) return
     const words = `node id ${id} belongs to another key; join with an empty directory`
@@ -352,11 +357,11 @@ export class JoinServer implements JoinApi {
   }
 }
 
-/** It ended before it heard that it was taken in, and was started again under another name. */
-function renamed({ id, name, labels: were }: Node, { name: wished, labels }: JoinRequest): Op[] {
-  if (name === wished) return []
+/** Handles a node that exited before it received its join answer and was restarted under another name. */
+function renamed({ id, name, labels: were }: Node, { name: requested, labels }: JoinRequest): Op[] {
+  if (name === requested) return []
   refuseManyLabels(were, labels)
-  return [{ op: 'node.update', id, name: wished, labels }]
+  return [{ op: 'node.update', id, name: requested, labels }]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
@@ -374,7 +379,7 @@ function refuseOldKey({ id, name, certificate }: Node, key: string): void {
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'returning', verb: 'join.renew' })
 }
 
-/** What the record keeps of a certificate. */
+/** The certificate fields that are stored in a node's record. */
 export function certificateFacts(certificate: Uint8Array, access: Access): NodeCertificate {
   const { fingerprint: key, notAfterMs } = readCertificate(certificate)
   return { key, root: digestOf(issuingRoot(access).certificate), notAfterMs }

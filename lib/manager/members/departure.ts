@@ -1,4 +1,4 @@
-/** What a manager does for the others before its raft stops. */
+/** A manager's graceful shutdown: transferring leadership and, if it cannot return, leaving Raft. */
 import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
@@ -24,16 +24,16 @@ export interface DepartureWorld {
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
   readonly membership: Pick<Membership, 'member' | 'observe'> | undefined
   readonly store: Pick<Store, 'view' | 'submit'>
-  /** The leader, if it can be asked. */
+  /** The leader, if it is reachable. */
   leaderNode(): string | undefined
   forward(node: string, verb: 'nodes.remove', params: ControlVerbs['nodes.remove'][0], head: CallHead): Promise<unknown>
 }
 
-/** A learner catches up, an election ends, and raft lets a member go within this. A process manager kills what takes much longer to stop. */
+/** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */
 const leaveWithinMs = 6_000
 const lookAgainMs = 50
 
-/** Hands leadership over, if this manager has it and another one stays: a planned stop costs no election timeout. Never rejects. */
+/** If this manager leads, transfers leadership so that a planned stop costs no election timeout. Never rejects. */
 export async function handOver(world: DepartureWorld): Promise<void> {
   const { raft, logger } = world
   const tried = new Set<number>()
@@ -51,8 +51,8 @@ export async function handOver(world: DepartureWorld): Promise<void> {
 }
 
 /**
- * Takes this manager out of raft and out of the cluster's records: it keeps nothing on a disk, so it cannot come back, and would count as a
- * dead voter for ever. The last manager has nobody to leave anything to. Never rejects.
+ * Removes this manager from Raft and from the cluster's records. Without a data directory it cannot return, and would count as a
+ * dead voter for ever. Does nothing on the last manager. Never rejects.
  */
 export async function leaveForGood(world: DepartureWorld): Promise<void> {
   const { clock, logger, node, random, pool } = world
@@ -60,12 +60,12 @@ export async function leaveForGood(world: DepartureWorld): Promise<void> {
   const requestId = makeId(random)
   let refusal: unknown
   let isRemoved = false
-  // Its link ends with its record, mostly before the answer: then the next attempt to link is refused.
+  // The removal usually closes the link before the answer arrives. A refused reconnect then confirms the removal.
   const undo = pool.observe((event) => {
     if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
   })
   while (!isRemoved && clock.now() < endMs && stayingManagers(world).length > 0) {
-    await bequeath(world, endMs)
+    await installSuccessor(world, endMs)
     const leader = world.leaderNode()
     if (leader !== undefined && leader !== node) {
       try {
@@ -81,18 +81,18 @@ export async function leaveForGood(world: DepartureWorld): Promise<void> {
   }
   undo()
   if (!isRemoved && refusal !== undefined && stayingManagers(world).length > 0)
-    logger.warn({ error: messageOf(refusal) }, `this manager stops, and still counts as one: ${messageOf(refusal)}`)
+    logger.warn({ error: messageOf(refusal) }, `this manager is stopping but could not leave the cluster: ${messageOf(refusal)}`)
 }
 
-/** As leader: another manager votes and leads afterwards, unless that takes too long. */
-async function bequeath(world: DepartureWorld, endMs: number): Promise<void> {
+/** If this manager leads, makes another manager a voter if necessary and transfers leadership. Gives up at `endMs`. */
+async function installSuccessor(world: DepartureWorld, endMs: number): Promise<void> {
   const { clock, raft, logger } = world
   while (clock.now() < endMs) {
     const view = viewOf(world)
     if (view === undefined || view.staying.length === 0) return
     const step = planSuccession(view)
     try {
-      await sayStopped(world, endMs)
+      await recordStopped(world, endMs)
       if (step?.type === 'hand-over') return await handOver(world)
       if (step !== undefined) await raft.changeConf({ changes: [step.change] }, { deadlineMs: endMs - clock.now() })
     } catch (error) {
@@ -102,8 +102,11 @@ async function bequeath(world: DepartureWorld, endMs: number): Promise<void> {
   }
 }
 
-/** Its goodbye was lost where the leader stopped too. Without it managers that stop together would hand over to each other in turn. */
-async function sayStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
+/**
+ * Marks this node as down. Its `leave` call is lost if the previous leader stopped too. Without the mark, managers that stop
+ * together would pass leadership back and forth.
+ */
+async function recordStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
   if (store.view().node(id)?.state === 'down') return
   const ops = [{ op: 'node.status', id, state: 'down', message: 'stopped' }] as const
   await store.submit(ops, { by: 'leader', deadlineMs: Math.max(1, endMs - clock.now()) })
@@ -116,7 +119,10 @@ function viewOf(world: DepartureWorld): SuccessionView | undefined {
   return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(world) }
 }
 
-/** A peer that stops says goodbye first, and its record says `down` from then on; where the leader stops too, only the members hear of it. */
+/**
+ * The other managers that are not stopping. A stopping peer is normally recorded as `down`. If the leader stops too, only the
+ * membership protocol shows that the peer left.
+ */
 function stayingManagers({ node, store, pool, membership }: DepartureWorld): readonly WantedMember[] {
   return [...store.view().nodes()].flatMap(({ id, role, state, raftId }) => {
     const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
@@ -125,7 +131,7 @@ function stayingManagers({ node, store, pool, membership }: DepartureWorld): rea
   })
 }
 
-/** Rejects when this member says goodbye, or its link ends, before: it stops as well. */
+/** Waits for `done`, but rejects if the member `to` leaves or loses its link first. */
 async function unlessGone({ links, pool, membership }: DepartureWorld, to: number, done: Promise<void>): Promise<void> {
   const undo: (() => void)[] = []
   const gone = new Promise<never>((_, reject) => {

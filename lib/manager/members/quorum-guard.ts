@@ -1,16 +1,16 @@
-/** What an operator may not do to managers, or with what cannot be one, since it could cost the quorum. Pure. */
+/** Refuses removals, demotions and promotions that could cost the quorum. Pure. */
 import { SkeinError } from '../../base/errors.js'
 import type { Node } from '../../model/node.js'
 import type { ConfState } from '../../raft/core/state.js'
 import { mayRemoveVoter } from './roles.js'
 
 export interface QuorumView {
-  /** Node id of the leader, which asks. */
+  /** The node id of the leader, which runs these checks. */
   readonly leader: string
   readonly conf: ConfState
   /** Voters that answer now, the leader among them. */
   readonly reachable: ReadonlySet<number>
-  /** Of `managers`: how many managers vote, the others being spare; undefined: all. */
+  /** The `managers` option: how many managers vote. The others are spares. Undefined means that all vote. */
   readonly votersWanted: number | undefined
 }
 
@@ -27,7 +27,7 @@ export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf,
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
 }
 
-/** Where one manager is to vote, another one that is promoted is only spare. */
+/** With `managers: 1`, a promoted node only becomes a spare, so the usual advice would not help. */
 const moreVoters =
   'one manager is to vote here (--managers 1): start the managers with --managers 2 or more, promote another node, and wait until it votes'
 

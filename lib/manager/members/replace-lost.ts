@@ -1,4 +1,4 @@
-/** A manager in memory that was killed can never vote again: the next one at its address, or of its name, takes its place. */
+/** A killed in-memory manager can never vote again. The next manager that joins with its address or name replaces it. */
 import type { JoinRequest } from '../../api/join.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -20,8 +20,8 @@ type Newcomer = Pick<JoinRequest, 'id' | 'role' | 'name' | 'address' | 'isEpheme
 const retireWithinMs = 4_000
 
 /**
- * The managers whose place a newcomer in memory takes: those that kept nothing, at its address or of its name. One with a directory may come
- * back, at another address too, and would be refused for ever.
+ * Finds the unlinked in-memory managers with the address or name of a joining in-memory manager. A manager with a data directory
+ * is never replaced. It may return, even at another address, and removal is permanent.
  */
 export function lostBefore(
   { id, role, name, address, isEphemeral }: Newcomer,
@@ -34,8 +34,8 @@ export function lostBefore(
 }
 
 /**
- * Where the quorum cannot spare a lost one, the newcomer joins beside it.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION: the one of its name is not known to be gone yet, ask again
+ * Removes the managers that the joining node replaces. If a removal would risk the quorum, both nodes become members.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the manager with the same name is not yet known to be down; retry later
  */
 export async function replaceLost(world: ReplaceWorld, request: JoinRequest): Promise<void> {
   const { store, logger, checkRemovable, isLinked } = world

@@ -12,10 +12,10 @@ export interface RetireWorld {
 }
 
 /**
- * Resolves once raft has let a manager go and its record says worker; at once for a worker. Whoever is to be removed retires first: a change
- * of raft's members needs a majority of the old ones, and who was removed answers nobody.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION when that takes longer than `deadlineMs`; ERR_SKEIN_NOT_LEADER when another one has to see to
- * it, or nobody waits any more; and what `submit` throws
+ * Demotes a manager, and resolves once it has left Raft and is recorded as a worker. Does nothing for a worker. This must
+ * precede removal: a configuration change needs a majority of the old voters, and a removed node cannot answer.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION after `deadlineMs`, ERR_SKEIN_NOT_LEADER if leadership is lost or the signal
+ * aborts, and the errors of `submit`
  */
 export async function retire(
   { clock, store, term }: RetireWorld,
@@ -37,8 +37,8 @@ export async function retire(
   over.addEventListener('abort', onOver, { once: true })
   if (over.aborted) onOver()
   try {
-    const wish = store.submit([{ op: 'node.desire', id, role: 'worker' }], { by: 'leader', deadlineMs })
-    await Promise.race([done.promise, wish])
+    const demotion = store.submit([{ op: 'node.desire', id, role: 'worker' }], { by: 'leader', deadlineMs })
+    await Promise.race([done.promise, demotion])
     await done.promise
   } finally {
     cancel()

@@ -14,12 +14,12 @@ export interface RoleKeeperWorld {
   log(words: string, detail: object): void
 }
 
-/** How often a waiting step (a learner that catches up) is looked at again. */
+/** The polling interval while a step has to wait, for example for a learner to catch up. */
 const lookAgainMs = 50
-/** After a refused change. */
+/** The delay before retrying a failed change. */
 const retryMs = 500
 
-/** Leader's duty: makes raft's members equal the managers' records, and workers of managers that raft let go, one safe step at a time. */
+/** Reconciles the Raft configuration with the managers' records, one safe step at a time, and completes demotions. */
 export class RoleKeeper implements Duty {
   readonly name = 'roles'
   readonly #world: RoleKeeperWorld
@@ -48,7 +48,7 @@ export class RoleKeeper implements Duty {
   }
 
   #wake(): void {
-    // What changes under a step it may have looked past already.
+    // A step in progress may have missed this change, so run another step afterwards.
     this.#again = this.#work !== undefined
     if (this.#stopping.signal.aborted || this.#again) return
     this.#cancelTimer?.()
@@ -60,7 +60,7 @@ export class RoleKeeper implements Duty {
     })
   }
 
-  /** Never rejects. Resolves with when to look again; undefined when members and records are equal. */
+  /** Returns the delay until the next step, or undefined if the configuration matches the records. Never rejects. */
   async #step(): Promise<number | undefined> {
     const { raft, store, votes, log } = this.#world
     const { id: self, conf, commitIndex, progress, quorum } = raft.status()
@@ -97,8 +97,8 @@ export class RoleKeeper implements Duty {
 }
 
 /**
- * As long as this peer leads: a change that is in the log may go through at any time, however slow the disks are, and until then raft
- * takes no other. A deadline would only ask again for what is under way, and be late to see that it was done.
+ * Waits for as long as this peer leads. A change in the log may commit at any time, and Raft accepts no other change until then.
+ * A deadline would only cause useless retries and delay noticing the commit.
  */
 function untilDecided(signal: AbortSignal): WaitOptions {
   return { deadlineMs: Number.POSITIVE_INFINITY, signal }

@@ -1,6 +1,6 @@
 import type { ConfChangeSingle, ConfState } from '../../raft/core/state.js'
 
-/** A manager's record as far as raft membership cares. */
+/** The fields of a manager's record that matter for Raft membership. */
 export interface WantedMember {
   readonly raftId: number
   readonly node: string
@@ -16,11 +16,11 @@ export interface RolesView {
   readonly self: number
   readonly conf: ConfState
   readonly commitIndex: number
-  /** Managers that are to stay, or to begin. */
+  /** Managers that should be Raft members. */
   readonly wanted: readonly WantedMember[]
-  /** Managers that are to be workers. */
+  /** Managers that are being demoted. */
   readonly leaving: readonly WantedMember[]
-  /** `all`: every manager votes once it can. `chosen`: who votes is somebody else's choice (`VoterKeeper`). */
+  /** `all`: every manager votes once it has caught up. `chosen`: `VoterKeeper` picks the voters. */
   readonly votes: 'all' | 'chosen'
   readonly progress: ReadonlyMap<number, MemberProgress>
   /** Voters that answer now, the leader among them. */
@@ -29,19 +29,20 @@ export interface RolesView {
 
 export type RolesStep =
   | { readonly type: 'change'; readonly change: ConfChangeSingle }
-  /** This leader is to be a worker: another one has to take it out of raft. */
+  /** This leader is being demoted. Another leader has to remove it from Raft. */
   | { readonly type: 'hand-over'; readonly to: number }
-  /** Raft has let it go: its record, and then its certificate, may say that it is a worker. */
+  /** The member has left Raft. Its record, and then its certificate, may now change to worker. */
   | { readonly type: 'release'; readonly member: WantedMember }
 
 /** A learner this close to the commit index has caught up: one batch away. */
 const caughtUpWithin = 64
 
 /**
- * The next safe step that makes raft's members equal the managers' records, or undefined when they are equal or a step must wait.
- * A newcomer is a learner first and votes once it has caught up, so that an unreachable one never costs the quorum (thesis §4.2.1);
- * one change at a time; a dead member leaves before another joins, and nobody leaves while that would cost the quorum. Who is to be
- * a worker leaves raft first and loses the manager's certificate after: the other way round it would still count, and could not answer.
+ * Plans the next single change that moves the Raft configuration towards the managers' records. Returns undefined if they match
+ * or the next step must wait.
+ * - A new manager is a learner until it has caught up, so an unreachable node never costs the quorum (thesis §4.2.1).
+ * - Removals come before additions, but no member is removed while that would cost the quorum.
+ * - A demoted manager leaves Raft before it loses its certificate. Otherwise it would be a voter that cannot answer.
  */
 export function planRoles(view: RolesView): RolesStep | undefined {
   const { self, conf, wanted, leaving, votes, answering } = view
@@ -61,7 +62,7 @@ export function planRoles(view: RolesView): RolesStep | undefined {
   return leaving.some(({ raftId }) => raftId === self) ? planHandOver(view, wantedIds) : undefined
 }
 
-/** To whoever stays, votes and has the most of the log, once the quorum can do without this leader. */
+/** Transfers leadership to the remaining voter with the longest log, once the quorum no longer needs this leader. */
 function planHandOver({ self, conf, answering, progress }: RolesView, staying: ReadonlySet<number>): RolesStep | undefined {
   if (!mayRemoveVoter(conf, answering, self)) return undefined
   const heirs = conf.voters.filter((id) => id !== self && staying.has(id) && answering.has(id))

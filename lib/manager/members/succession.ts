@@ -1,4 +1,4 @@
-/** Who leads after a manager that stops. Pure. */
+/** Chooses the successor of a leader that is stopping. Pure. */
 import type { ConfChangeSingle, ConfState } from '../../raft/core/state.js'
 import { type MemberProgress, planRoles, type WantedMember } from './roles.js'
 
@@ -9,16 +9,16 @@ export interface SuccessionView {
   readonly progress: ReadonlyMap<number, MemberProgress>
   /** Voters that answer now, the leader among them. */
   readonly answering: ReadonlySet<number>
-  /** The other managers that have not stopped, by their records. */
+  /** The other managers that are not stopping. */
   readonly staying: readonly WantedMember[]
 }
 
 export type SuccessionStep =
   | { readonly type: 'hand-over'; readonly to: number }
-  /** On the way to another voter: what this manager knows would end with it. */
+  /** A step towards another voter. Without a successor, the cluster's state would be lost with this manager. */
   | { readonly type: 'change'; readonly change: ConfChangeSingle }
 
-/** The voter that is to lead next: it stays, it answers, and has most of the log. */
+/** The reachable voter with the longest log, among those that are not stopping. */
 export function successorOf({ self, conf, progress, answering, staying }: SuccessionView): number | undefined {
   const matchOf = (id: number): number => progress.get(id)?.match ?? 0
   const stays = new Set(staying.map(({ raftId }) => raftId))
@@ -27,8 +27,8 @@ export function successorOf({ self, conf, progress, answering, staying }: Succes
 }
 
 /**
- * The next step of a leader that leaves for good, undefined while it has to wait. Where no other manager votes yet (each was started a moment
- * ago, or is a spare one), one is made a voter first.
+ * Plans the next step for a leader that leaves permanently. Returns undefined if the leader must wait. If all other managers are
+ * new or spare, one of them is made a voter first.
  */
 export function planSuccession(view: SuccessionView): SuccessionStep | undefined {
   const to = successorOf(view)

@@ -6,18 +6,18 @@ import type { Duty } from '../duties/leadership.js'
 export interface VoterKeeperWorld {
   readonly clock: Clock
   readonly raft: Pick<RaftRunner, 'status' | 'changeConf'>
-  /** Voters to keep among the managers. */
+  /** The desired number of voters. */
   readonly voters: number
   readonly electionMs: number
 }
 
-/** Election timeouts a manager has been caught up before it votes, and of silence after which a voter is dead. */
+/** In election timeouts: how long a manager must be caught up before it votes, and silent before it counts as dead. */
 const stableElections = 2
 const deadElections = 30
 
 /**
- * Leader's duty: of the managers, which are all members of raft, that many living ones vote and the others are spare. A dead voter
- * becomes a spare one, not a stranger: its record is the operator's, and when it comes back it waits for the next free place.
+ * Keeps the desired number of live voters. The other managers are spare learners. A dead voter becomes a learner, because only
+ * an operator removes nodes. If it returns, it waits for the next vacancy.
  */
 export class VoterKeeper implements Duty {
   readonly name = 'voters'

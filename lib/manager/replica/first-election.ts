@@ -5,21 +5,21 @@ export interface FirstElectionWorld {
   readonly clock: Clock
   readonly tickMs: number
   readonly raft: Pick<RaftRunner, 'status' | 'campaign'>
-  /** Voters that there is a link to, this manager among them. */
+  /** The voters with a live link, including this manager. */
   reachable(): ReadonlySet<number>
 }
 
-/** Over a link that is up, a leader that lives is heard by then. */
+/** A live leader's heartbeat arrives over a working link within this many ticks. */
 const quietTicks = 2
-/** ... and the other voters have mostly come by then, if they come: who asks alone may meet another one who does. */
+/** The extra wait while some voters are not linked yet. Campaigning without them risks competing candidates. */
 const companyTicks = 5
-/** Managers that start together ask one after the other, this far apart: together they would split the vote. */
+/** Managers that start together campaign this far apart, to avoid a split vote. */
 const staggerMs = 40
 
 /**
- * An election timeout is there to notice that a leader has gone. Where all managers start together there is none: once all voters are linked, or
- * a majority for a while, and nobody is heard to lead, one asks for votes at once. Should there be a leader after all, those that hear it refuse, and no term grows
- * (thesis §9.6). Once after each start; what comes of it is left to raft.
+ * Skips the election timeout when all managers start together and there is no leader to wait for. A manager campaigns once all
+ * voters are linked, or a majority has been linked for a while. If a leader does exist, its followers reject the pre-vote and no
+ * term increases (thesis §9.6). Runs at most once per start.
  */
 export class FirstElection {
   readonly #world: FirstElectionWorld
@@ -30,7 +30,7 @@ export class FirstElection {
     this.#world = world
   }
 
-  /** After news of links or of raft. */
+  /** Call after any change of links or Raft state. */
   look(): void {
     if (this.#isOver) return
     const { clock, tickMs, raft, reachable } = this.#world
@@ -50,7 +50,7 @@ export class FirstElection {
     const cancel = clock.after(ticks * tickMs + turn * staggerMs, () => {
       this.stop()
       const now = raft.status()
-      // In a newer term somebody has asked, and may have been elected.
+      // A newer term means that another manager has campaigned and may have won.
       if (now.leader === 0 && now.role === 'follower' && now.term === term) raft.campaign()
     })
     this.#waiting = { isWhole, cancel }

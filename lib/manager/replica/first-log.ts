@@ -5,14 +5,14 @@ import { snapshotChunks, type Tables } from '../../store/index.js'
 import { sealEach } from './sealed-machine.js'
 
 export interface FirstLogOptions {
-  /** Empty, or not there yet. */
+  /** Must be empty or not exist yet. */
   readonly dir: string
   readonly raftId: RaftId
   readonly sealing: RecordSealing
 }
 
 /**
- * Makes the log of a manager that begins with these tables, as its group's only member: they are its first snapshot, at their own version.
+ * Creates the log of a single-member Raft group. The tables become its first snapshot, with their version as the index.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE
  */
 export async function writeFirstLog(tables: Tables, { dir, raftId, sealing }: FirstLogOptions): Promise<void> {

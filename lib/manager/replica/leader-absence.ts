@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.js'
 import { Rounds } from '../../base/rounds.js'
 
-/** So many looks in a row without a leader are an absence. Looks are counted, not time: while this process stood still nobody was absent. */
+/** Consecutive checks without a leader that are tolerated. Counting checks instead of time ignores stalls of this process. */
 const looksMax = 5
 
-/** Tells whoever serves from this manager's own tables when it has had no leader for so long that they may be old. */
+/** Detects when this manager has been without a leader for so long that its tables may be stale. */
 export class LeaderAbsence {
   readonly #looks: Rounds
   readonly #isLed: () => boolean
@@ -15,7 +15,7 @@ export class LeaderAbsence {
     this.#isLed = isLed
   }
 
-  /** Calls `act` when there has been no leader from now on, or from later on, for that long; returns how to end that. */
+  /** Calls `act` once after `waitMs` without a leader, counted from this call at the earliest. Returns a cancel function. */
   observe(act: () => void): () => void {
     let missed = 0
     const stop = this.#looks.add(() => {

@@ -12,15 +12,15 @@ export interface MeshWorld {
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'forget'>
   readonly links: Pick<RaftLinks, 'learn'>
   view(): View
-  /** Managers known from joining, before the tables say so. */
+  /** The managers learned when joining. Used until the tables list any. */
   readonly known: readonly ManagerAddress[]
 }
 
-/** Who was a manager hears of it over the link there is; then that goes. */
+/** The link to a demoted manager is kept this long, so that the node can learn of its demotion. */
 const goodbyeMs = 1_000
 const user = 'mesh'
 
-/** Managers form a full mesh: each keeps a link to every other one, as the records say. */
+/** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
 export class Mesh {
   readonly #world: MeshWorld
   readonly #kept = new Set<string>()
@@ -31,7 +31,7 @@ export class Mesh {
     this.#world = world
   }
 
-  /** Goes by the records of now. */
+  /** Updates the links to match the current records. */
   learn(): void {
     const { node, pool, links, view, known } = this.#world
     const managers = [...view().nodes()].filter(({ role }) => role === 'manager')
@@ -50,7 +50,7 @@ export class Mesh {
     for (const id of [...this.#goodbyes.keys()]) this.#stay(id)
   }
 
-  /** After `stop`, for a peer that goes on without being a manager: no link is kept for this any more. */
+  /** Releases all mesh links. Called after `stop` on a peer that continues as a worker. */
   release(): void {
     for (const id of [...this.#kept]) this.#release(id)
   }

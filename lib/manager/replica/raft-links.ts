@@ -34,7 +34,7 @@ export class RaftLinks implements RaftTransport {
     return this.#pool.sendRaft(node, whole, lane)
   }
 
-  /** The sender's raft id and its frame; undefined for what is too short to be one. */
+  /** Splits a message into the sender's Raft id and the frame. Returns undefined if the message is too short. */
   unwrap(node: string, whole: Uint8Array): { readonly from: number; readonly frame: Uint8Array } | undefined {
     if (whole.length <= headBytes) return undefined
     const from = Buffer.from(whole.buffer, whole.byteOffset, headBytes).readUIntBE(0, headBytes)

@@ -1,4 +1,4 @@
-/** A manager's part of the replicated record: raft below, the store above, and a seal between them. */
+/** A manager's replica: Raft, the store, and the encryption layer between them. */
 import { SkeinError } from '../../base/errors.js'
 import { RaftRunner } from '../../raft/runner/index.js'
 import { LogSealing, RecordSealer, sealedExtraBytes } from '../../security/index.js'
@@ -24,7 +24,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
   const sealing = { cluster, dataKey }
   const log = new LogSealing(sealing)
   const links = new RaftLinks(raftId, pool)
-  // The store proposes through the runner and the runner applies to the store: the one knot, tied here.
+  // The store proposes through the runner, and the runner applies to the store. Late binding breaks this cycle.
   const late: { raft?: RaftRunner } = {}
   const store = await Store.open({
     storage,

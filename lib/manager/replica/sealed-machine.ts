@@ -1,11 +1,11 @@
 /**
- * The seal between raft and the store: raft keeps, copies and sends only what is sealed, the store sees only what is open. What was
- * written before commands and snapshots were sealed opens as it is: neither begins with the byte that tells a sealed one.
+ * The encryption layer between Raft and the store. Raft handles only ciphertext, and the store sees only plaintext. Older
+ * unencrypted commands and snapshots pass through, because they never begin with the marker byte of sealed data.
  */
 import type { EntryPosition, StateMachine } from '../../raft/runner/index.js'
 import { isSealed, type LogSealing, type RecordSealer } from '../../security/index.js'
 
-/** A state machine for raft, of one that knows of no seal. */
+/** Wraps a state machine that works on plaintext. */
 export class SealedMachine implements StateMachine {
   readonly #machine: StateMachine
   readonly #log: LogSealing
@@ -25,7 +25,7 @@ export class SealedMachine implements StateMachine {
     return this.#machine.reachedIndex
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_CORRUPT: this peer cannot go on, and the others may */
+  /** @throws {SkeinError} ERR_SKEIN_CORRUPT, which stops only this peer */
   apply(data: Uint8Array, at: EntryPosition): unknown {
     return this.#machine.apply(this.#log.open(data, at.index), at)
   }
@@ -43,7 +43,7 @@ export class SealedMachine implements StateMachine {
   }
 }
 
-/** The chunks of a snapshot, each sealed for its place. */
+/** Encrypts each chunk of a snapshot, bound to its position. */
 export async function* sealEach(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   sealer: RecordSealer,
@@ -52,7 +52,7 @@ export async function* sealEach(
   for await (const chunk of chunks) yield sealer.seal(chunk, placeOf(number++))
 }
 
-/** The first chunk tells of all: where a later one of an open snapshot was cut, any byte may stand. */
+/** The first chunk decides whether the snapshot is encrypted. Later plaintext chunks may begin with any byte. */
 async function* openEach(chunks: AsyncIterable<Uint8Array>, sealer: RecordSealer, index: number): AsyncGenerator<Uint8Array> {
   let number = 0
   let areSealed = false
@@ -63,7 +63,7 @@ async function* openEach(chunks: AsyncIterable<Uint8Array>, sealer: RecordSealer
   }
 }
 
-/** A chunk opens only in its turn. */
+/** The associated data for a chunk. A chunk that is out of order fails to decrypt. */
 function placeOf(number: number): Uint8Array {
   const place = Buffer.alloc(4)
   place.writeUInt32BE(number)

@@ -9,7 +9,7 @@ export interface SecretOpenerWorld {
   readonly logger: Logger
 }
 
-/** Finds a secret and opens it; undefined when there is none, or when it cannot be opened: then the log says so, and its tasks are refused. */
+/** Looks up and decrypts secrets. A missing or undecryptable secret yields undefined, and its tasks are rejected. */
 export function secretOpener(store: Pick<Store, 'view'>, world: SecretOpenerWorld): (id: string) => Uint8Array | undefined {
   return (id) => {
     const secret = store.view().secret(id)

@@ -10,36 +10,35 @@ import { Seeds } from './seeds.js'
 
 export interface AskOptions {
   readonly pool: LinkPool
-  /** Who asks, if it is a node already: of another one a refusal is its own word, and says nothing of the other addresses. */
+  /** The caller's node id, if any. ERR_SKEIN_REMOVED for a different id only rules out the dialled address. */
   readonly node?: string
   /** `host:port`, at least one; seeds are looked up anew before every round. */
   readonly addresses: readonly string[] | Seeds
-  /** For messages: what is asked for. */
+  /** The name of the request, for error messages. */
   readonly what: string
-  /** Gives up after this. */
   readonly timeoutMs: number
   readonly clock: Clock
   readonly random: Random
   readonly signal: AbortSignal | undefined
-  /** Told once why nobody has answered yet, when that takes longer than a moment. */
+  /** Called once with the reason if the request has not succeeded after a few seconds. */
   waits?(why: string): void
 }
 
-/** Somebody may sit before it. */
-const saidAfterMs = 3_000
+/** When to explain the delay. A user may be waiting at a terminal. */
+const reportAfterMs = 3_000
 
-/** A silent address may not use up the time of the others. */
+/** Bounds on one dial's timeout, so that an unresponsive address leaves time for the other addresses. */
 const [dialMinMs, dialMaxMs] = [1_000, 5_000]
 
-/** Between two addresses, and between two rounds. */
+/** The backoff between two addresses and between two rounds. */
 const betweenMs = { firstMs: 50, maxMs: 1_000 } as const
 
-/** Whether it says no more than that one of the addresses is another's now. */
+/** True if the error only shows that the dialled address belongs to an unrelated or incompatible peer. */
 export function isOfSomebodyElse(error: unknown): boolean {
   return isOneOf(error, somebodyElse)
 }
 
-/** True when the cluster refuses this node for good; of another node the same error is our own word, with which we do not let that one in. */
+/** True if the cluster has removed `node`. The same code with another id means that this peer refused the other end. */
 export function isRefusalOf(node: string, error: unknown): error is SkeinError<'ERR_SKEIN_REMOVED'> {
   return isSkeinError(error, 'ERR_SKEIN_REMOVED') && error.detail.node === node
 }
@@ -53,7 +52,7 @@ export function mayPass(error: unknown): boolean {
   return retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_PRECONDITION')
 }
 
-/** Errors of a dial that say nothing of the other addresses: one was given to another machine since, or is a stranger's who says what he likes. */
+/** Dial errors that rule out one address only. The address may have been reassigned, and its answer cannot be trusted. */
 const somebodyElse = [
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',
@@ -65,17 +64,17 @@ const somebodyElse = [
 const redirectsMax = 3
 
 /**
- * Asks the addresses in turn, over a link of its own to each, following a manager's word on who leads.
- * @throws {SkeinError} what `ask` or the dial is refused with for good, at once; after `timeoutMs` the last passing error, with every
- * address and what became of it; ERR_SKEIN_ABORTED
+ * Tries the addresses in turn, each over a dedicated link, and follows redirects to the leader.
+ * @throws {SkeinError} a permanent error of `ask` or the dial at once. After `timeoutMs`, a transient error that lists each
+ * address with its failure. ERR_SKEIN_ABORTED.
  */
 export async function askManagers<T>(options: AskOptions, ask: (link: Link) => Promise<T>): Promise<T> {
   const { pool, addresses, what, timeoutMs, clock, random, signal } = options
   const beganMs = clock.now()
   const endMs = beganMs + timeoutMs
-  let isSaid = false
+  let isReported = false
   const orAborted = <A>(work: Promise<A>): Promise<A> => (signal === undefined ? work : abortable(work, signal, what))
-  /** What became of each address last. */
+  /** The latest error for each address. */
   const missed = new Map<string, unknown>()
   for (let round = 0; ; round++) {
     if (signal?.aborted) throw aborted(what)
@@ -88,7 +87,7 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
       let link: Link | undefined
       let leader: string | undefined
       try {
-        // Not in place of the link there may be to that peer: what runs over that one goes on.
+        // A bulk link does not replace an existing link to that peer, so other traffic is not interrupted.
         link = await pool.dial(address, { deadlineMs, purpose: 'bulk', ...(signal && { signal }) })
         return await orAborted(ask(link))
       } catch (error) {
@@ -97,7 +96,7 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
         if (!isPassing && !isSomebodyElse) throw error
         hope ||= isPassing
         missed.set(address, error)
-        if (clock.now() >= endMs) throw nobody(options, missed)
+        if (clock.now() >= endMs) throw combinedError(options, missed)
         const { address: other } = isSkeinError(error, 'ERR_SKEIN_NOT_LEADER') ? error.detail : {}
         if (other !== undefined && other !== address && redirects++ < redirectsMax) leader = other
       } finally {
@@ -106,18 +105,18 @@ export async function askManagers<T>(options: AskOptions, ask: (link: Link) => P
       if (leader !== undefined) queue.unshift(leader)
       else if (queue.length > 0) await pause(clock, backoffMs(round, betweenMs, random), signal)
     }
-    if (missed.size > 0 && !hope) throw nobody(options, missed)
-    if (!isSaid && clock.now() - beganMs >= saidAfterMs) {
-      isSaid = true
-      options.waits?.(messageOf(nobody(options, missed)))
+    if (missed.size > 0 && !hope) throw combinedError(options, missed)
+    if (!isReported && clock.now() - beganMs >= reportAfterMs) {
+      isReported = true
+      options.waits?.(messageOf(combinedError(options, missed)))
     }
-    if (clock.now() >= endMs) throw nobody(options, missed)
+    if (clock.now() >= endMs) throw combinedError(options, missed)
     await pause(clock, backoffMs(round, betweenMs, random), signal)
   }
 }
 
-/** Every reason once, with its addresses. An answer says more than silence: its code is the error's. */
-function nobody({ addresses, what }: AskOptions, missed: ReadonlyMap<string, unknown>): unknown {
+/** Builds one error that groups the addresses by reason. The code comes from a peer that answered, if there was one. */
+function combinedError({ addresses, what }: AskOptions, missed: ReadonlyMap<string, unknown>): unknown {
   const unknown = addresses instanceof Seeds ? addresses.unknown : []
   const reasons = new Map<string, string[]>()
   const add = (reason: string, address: string): void => void reasons.set(reason, [...(reasons.get(reason) ?? []), address])
@@ -127,12 +126,12 @@ function nobody({ addresses, what }: AskOptions, missed: ReadonlyMap<string, unk
   const error = errors.find((each) => !isSkeinError(each, 'ERR_SKEIN_UNREACHABLE')) ?? errors[0]
   if (errors.length === 1 && unknown.length === 0) return error
   const all = [...reasons].map(([reason, of]) => `${reason} (${of.join(', ')})`)
-  const words = `${what}: none of the addresses would: ${all.join('; ')}`
+  const words = `${what}: none of the addresses would accept the request: ${all.join('; ')}`
   if (error instanceof SkeinError) return new SkeinError(error.code, words, error.detail, { cause: error })
   return error ?? new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
 }
 
-/** What is said of one address, in the words it shares with others. */
+/** Removes the address from a message, so that equal reasons can be grouped. */
 function without(address: string, words: string): string {
   return words
     .split(' ')

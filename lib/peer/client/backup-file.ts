@@ -4,14 +4,15 @@ import { dirname } from 'node:path'
 import { messageOf, SkeinError } from '../../base/errors.js'
 
 /**
- * Writes a backup whole or not at all, readable by its owner alone: `await writeBackup('cluster.backup', peer.backup({ passphrase }))`. What stood
- * under the name before stays until the new one is complete and on the disk.
+ * Writes a backup atomically, readable only by its owner. An existing file stays until the new file is complete and synced.
+ * @example await writeBackup('cluster.backup', peer.backup({ passphrase }))
  * @returns its size in bytes
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no regular file, or no such directory), ERR_SKEIN_STORAGE (it could not be written), and what `backup` throws
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (not a regular file, or no such directory), ERR_SKEIN_STORAGE (the write
+ * failed), and the errors of `backup`
  */
 export async function writeBackup(file: string, backup: AsyncIterable<Uint8Array>): Promise<number> {
   const target = await targetOf(file)
-  // A name of its own: two backups to the same file at once must not write into each other.
+  // A unique name keeps concurrent backups to the same file apart.
   const temporary = `${target}.${randomBytes(4).toString('hex')}.part`
   const handle = await open(temporary, 'wx', 0o600).catch((error: unknown) => {
     throw notWritten(file, error)
@@ -28,7 +29,7 @@ export async function writeBackup(file: string, backup: AsyncIterable<Uint8Array
     await written(file, handle.close())
     await written(file, rename(temporary, target))
   } catch (error) {
-    if (isOpen) await handle.close().catch(() => undefined) // the first error is the one to tell
+    if (isOpen) await handle.close().catch(() => undefined) // report the original error
     await rm(temporary, { force: true }).catch(() => undefined)
     throw error
   }
@@ -36,7 +37,7 @@ export async function writeBackup(file: string, backup: AsyncIterable<Uint8Array
   return sizeBytes
 }
 
-/** The file that a symbolic link leads to. Something else than a file, such as /dev/null, would be replaced by the backup. */
+/** Resolves symbolic links. Refuses special files such as /dev/null, which the rename would replace. */
 async function targetOf(file: string): Promise<string> {
   try {
     const target = await realpath(file)

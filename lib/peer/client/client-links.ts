@@ -17,26 +17,26 @@ import { askCredential, managersAsOf } from './join-requests.js'
 import type { ManagersInReach, OtherManager } from './manager-choice.js'
 import { Seeds } from './seeds.js'
 
-/** Longest wait for one address before the next is tried: first, and once all were. A link takes some five round trips. */
+/** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
 const [promptMs, patientMs] = [2_000, 10_000]
-/** Addresses to ask, before workers name no more: who answers as one may be anybody with its key. */
+/** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
 const knownMax = 32
 
-/** Where to ask and as whom. */
+/** The addresses and credentials parsed from a client's URL. */
 interface Target {
   readonly addresses: readonly string[]
   readonly credentials: Credentials
-  /** Undefined for a key string: its certificate is what it is. */
+  /** Undefined for a key string, whose certificate cannot be renewed. */
   readonly token: JoinToken | undefined
 }
 
 type Dial = DialOptions & { readonly deadlineMs: number }
 
-/** A client's ways to the addresses of its URL. */
+/** Manages a client's links to the addresses in its URL. */
 export class ClientLinks implements ManagersInReach {
   readonly #target: Target
   readonly #seeds: Seeds
-  /** Addresses behind the names of the URL, as last looked up, and of managers that workers there name. */
+  /** The resolved addresses of the URL, plus manager addresses learned from workers. */
   #known: string[] = []
   readonly #pool: LinkPool
   readonly #stopping = new AbortController()
@@ -52,7 +52,7 @@ export class ClientLinks implements ManagersInReach {
     this.#pool = clientPool(credentials, { clock: systemClock, random: systemRandom })
   }
 
-  /** Aborts when there will be no more links. */
+  /** Aborts when the client stops. */
   get stopping(): AbortSignal {
     return this.#stopping.signal
   }
@@ -70,10 +70,10 @@ export class ClientLinks implements ManagersInReach {
     }
   }
 
-  /** As `any`, however long it takes. */
+  /** Like `any`, without a deadline. */
   async reach(signal: AbortSignal | undefined): Promise<Link> {
     if (this.#current?.isUp === true) return this.#current
-    // Callers that come together share one dial; who gives up leaves it to the others.
+    // Concurrent callers share one dial. The dial continues if one caller aborts.
     this.#dialing ??= this.#dialShared()
     return signal === undefined ? await this.#dialing : await abortable(this.#dialing, signal, 'dial')
   }
@@ -94,7 +94,7 @@ export class ClientLinks implements ManagersInReach {
   async #dialShared(): Promise<Link> {
     try {
       const link = await this.#dialNext(promptMs)
-      // Over a worker's link an operator may do next to nothing: the next call looks again.
+      // An operator can do little through a worker, so do not reuse that link. The next call searches for a manager again.
       if (link.identity.role === 'manager' || !this.#isOperator) this.#current = link
       return link
     } finally {
@@ -108,10 +108,10 @@ export class ClientLinks implements ManagersInReach {
     this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
     const signal = this.stopping
     let last: unknown = this.#unreachable(this.#seeds.unknown.map(({ said, why }) => `(${said}: ${why})`).join(' '))
-    // A worker passes on what its own key may do, which is less than an operator's: it is asked when no manager answers.
+    // A worker relays only the calls that its own key permits. Use a worker only if no manager answers.
     const workers: Link[] = []
     let mayAnswerYet = addresses.length === 0
-    // Those that are named meanwhile among them.
+    // The loop also visits addresses that are appended while it runs.
     for (const address of this.#known) {
       this.#turn++
       try {
@@ -125,7 +125,7 @@ export class ClientLinks implements ManagersInReach {
         mayAnswerYet ||= !link.isUp
       } catch (error) {
         last = error
-        // Too slow; or it took another role, and so another certificate, while it was asked.
+        // The peer was too slow, or it changed its role and certificate during the request.
         mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
     }
@@ -149,7 +149,7 @@ export class ClientLinks implements ManagersInReach {
     return await this.#pool.dial(address, how)
   }
 
-  /** Says the token to a manager for a certificate. @throws {SkeinError} ERR_SKEIN_NOT_LEADER: a worker is there */
+  /** Exchanges the token for a certificate. @throws {SkeinError} ERR_SKEIN_NOT_LEADER if the peer is a worker */
   async #certify(token: JoinToken, address: string, how: DialOptions): Promise<void> {
     const { credentials } = this.#target
     const { role, secret } = token
@@ -167,7 +167,7 @@ export class ClientLinks implements ManagersInReach {
     }
   }
 
-  /** A manager of the URL may be a worker by now: whom it names is asked as well. */
+  /** Adds the managers that a worker knows. A manager in the URL may have been demoted. */
   async #hear(worker: Link): Promise<void> {
     const named = (await managersAsOf(worker)).filter((address) => !this.#known.includes(address))
     if (this.#known.length < knownMax) this.#known.push(...named)
@@ -190,7 +190,7 @@ function targetOf(url: string): Target {
   return { addresses, credentials, token }
 }
 
-/** Half of its life is left: a link that begins now will not outlive it soon. */
+/** True if at least half of the certificate's lifetime remains, so it will not expire soon after a link opens. */
 function isFresh({ certificate }: Credentials): boolean {
   return certificate !== undefined && systemClock.wallMs() < (certificate.notBeforeMs + certificate.notAfterMs) / 2
 }

@@ -9,7 +9,7 @@ export interface ClientPoolOptions {
   readonly transport?: Transport | undefined
 }
 
-/** Links of somebody who only asks: it is no node, and answers nothing. */
+/** A link pool for a client, which is not a node and serves no requests. */
 export function clientPool(credentials: Credentials, { transport, ...options }: ClientPoolOptions): LinkPool {
   const host = { node: '', credentials, admit: () => undefined, handlers: new Map(), onRaftFrame: () => undefined }
   return LinkPool.client(host, { ...options, ...(transport && { transport }) })

@@ -7,11 +7,12 @@ import { ClientLinks } from './client-links.js'
 import { ManagerChoice } from './manager-choice.js'
 
 /**
- * Talks to a cluster without being part of it; outlives any one of the managers in the URL. With the manager's token it operates
- * the cluster, with the worker's it reads and uses keys; the token is said once, for a certificate of twelve hours that is renewed at need.
- * Its link keeps the process alive until `stop()`.
+ * Connects to a cluster without joining it, and fails over between the managers in the URL. The manager token grants operator
+ * access. The worker token allows reads and use of the key-value store. The token is exchanged for a 12-hour certificate, which
+ * is renewed as needed. The link keeps the process alive until `stop()`.
  * @param url `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_OTHER_CLUSTER,
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
+ * ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
  */
 export async function connect(url: string, o: { readonly signal?: AbortSignal } = {}): Promise<Client> {

@@ -23,22 +23,23 @@ export interface JoinAttempt extends Omit<AskOptions, 'what' | 'timeoutMs'> {
   readonly request: Omit<JoinRequest, 'publicKey' | 'proof'>
 }
 
-/** A newcomer gives up when nobody could take it in for this long. */
+/** A joining node gives up if no manager has admitted it within this time. */
 const joinTimeoutMs = 30_000
 const callMs = 5_000
-/** Of the managers that a worker names so many are tried: its key may be in anybody's hands. */
+/** The most manager addresses accepted from a worker, whose key may be compromised. */
 const namedMax = 16
 /**
- * Of one that died under our name the managers know within seconds: past that a name whose holder is up is another's. Of one that nobody
- * can dial (NAT) only its silence says so, and that takes half a minute.
+ * How long to wait for a name that another node holds. Managers detect a dead holder within seconds, so after `heldNameMs` a
+ * live holder keeps the name. A holder behind NAT can only be detected by timeout, which takes half a minute.
  */
 const [heldNameMs, silentNameMs] = [10_000, 45_000]
 
 /**
- * Asks the addresses in turn to be taken in; the same node may ask again. The pool's credentials pin the root, so the secret is
- * said only to a manager whose certificate that root has issued.
+ * Sends the join request to the addresses in turn. The request is safe to repeat. The pool's credentials pin the root, so the
+ * secret goes only to a manager certified by that root.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION,
- * ERR_SKEIN_REMOVED, ERR_SKEIN_ALREADY_EXISTS at once (later if the other of this name may have died: after 10 s, or 45 s where it is silent); ERR_SKEIN_UNREACHABLE or ERR_SKEIN_NO_QUORUM after 30 s
+ * ERR_SKEIN_REMOVED and ERR_SKEIN_ALREADY_EXISTS at once. If the name's holder may have died, ERR_SKEIN_ALREADY_EXISTS comes
+ * after 10 s, or 45 s for a silent holder. ERR_SKEIN_UNREACHABLE or ERR_SKEIN_NO_QUORUM after 30 s.
  */
 export async function joinCluster(attempt: JoinAttempt): Promise<JoinAnswer> {
   const { clock, root } = attempt
@@ -57,9 +58,9 @@ async function askUntilFree({ keys, root: _, request, ...options }: JoinAttempt)
   const { publicKey } = keys
   const { clock } = options
   const beganMs = clock.now()
-  /** The last word of who leads, as long as it is that nobody can tell yet. */
+  /** The leader's latest answer, if that answer was that the name's holder is silent but not yet down. */
   let silence: SkeinError | undefined
-  /** How often a worker was asked: each time another of the managers that it names is tried, as some may be down. */
+  /** Rotates through the managers that a worker suggests, because some may be down. */
   let turn = 0
   const ask = async (link: Link): Promise<JoinAnswer> => {
     if (link.identity.role !== 'manager') {
@@ -97,8 +98,8 @@ function taken(cause: SkeinError, name: string): SkeinError {
 }
 
 /**
- * Why no join token's secret is said here: it is for managers alone, as a worker's key may be in other hands, at an address that a join
- * string names.
+ * The error when the dialled peer is not a manager. A token's secret is never sent to a worker, even at an address from the join
+ * string. The worker's key may be compromised.
  * @param address where to ask instead
  */
 function noManager({ identity, remote }: Link, address?: string): SkeinError {
@@ -108,7 +109,7 @@ function noManager({ identity, remote }: Link, address?: string): SkeinError {
   })
 }
 
-/** Where managers are, as whoever is there says; nowhere, if it says nothing of the kind. */
+/** Asks the peer for the managers' addresses. Returns an empty list on any failure. */
 export async function managersAsOf(link: Link): Promise<readonly string[]> {
   try {
     return readManagersAnswer(await link.call('join.managers', null, { deadlineMs: callMs })).slice(0, namedMax)
@@ -117,7 +118,10 @@ export async function managersAsOf(link: Link): Promise<readonly string[]> {
   }
 }
 
-/** A client's certificate for these keys, asked over this link. @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_NOT_LEADER (a worker was asked) */
+/**
+ * Requests a client certificate for these keys.
+ * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_NOT_LEADER (a worker was asked)
+ */
 export async function askCredential(
   link: Link,
   keys: KeyPair,

@@ -6,31 +6,31 @@ import type { Random } from '../../base/random.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
 
 const dialMs = 2_000
-/** A manager that says nothing of itself within this serves no better than one without a leader. */
+/** A manager that does not report its status within this time is treated as having no leader. */
 const answerMs = 2_000
 
-/** A manager that may be asked instead: over the link there is, else over one that is dialled. */
+/** An alternative manager. Its address is dialled if there is no link yet. */
 export interface OtherManager {
   readonly address: string
   readonly link?: Link | undefined
 }
 
-/** Which managers there are for a caller, and its ways to them. */
+/** The managers that a caller knows, and how to reach them. */
 export interface ManagersInReach {
-  /** A link to whichever is at hand. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's refusals */
+  /** Returns a link to any available manager. @throws {SkeinError} ERR_SKEIN_UNREACHABLE and the handshake's refusals */
   any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
-  /** All but the one at the other end of this link, as far as that can be told. */
+  /** All known managers except, as far as can be determined, the peer of this link. */
   others(than: Link): readonly OtherManager[]
-  /** A new link, beside any there is: it may be closed again. */
+  /** Opens an additional link, which can be closed without affecting existing links. */
   dial(address: string): Promise<Link>
 }
 
-/** The manager a caller's verbs go to: any, until that one turns out to know no leader while another one does. */
+/** Chooses the manager for a caller's verbs. Switches only if the current manager knows no leader and another manager does. */
 export class ManagerChoice {
   readonly #managers: ManagersInReach
   #chosen: Link | undefined
   #looking: Promise<boolean> | undefined
-  /** Every link that was dialled and chosen, by address. Not closed with the next choice: streams may run over it. */
+  /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
   readonly #dialled = new Map<string, Link>()
 
   constructor(managers: ManagersInReach) {
@@ -42,7 +42,7 @@ export class ManagerChoice {
     return this.#chosen?.isUp === true ? this.#chosen : await this.#managers.any(deadlineMs, signal)
   }
 
-  /** True when `link` gives a better one than this from now on. Never rejects; callers that come together share one look. */
+  /** True if `link` now returns a better link than `than`. Concurrent callers share one search. Never rejects. */
   better(than: Link): Promise<boolean> {
     if (this.#chosen?.isUp === true && this.#chosen !== than) return Promise.resolve(true)
     this.#looking ??= this.#look(than).finally(() => {
@@ -51,7 +51,7 @@ export class ManagerChoice {
     return this.#looking
   }
 
-  /** All at once: those that are cut off or down would use up the time of the one that is not. */
+  /** Asks all other managers in parallel, so that unreachable managers cannot use up the time. */
   async #look(than: Link): Promise<boolean> {
     if (await knowsLeader(than)) return false
     let isFound = false
@@ -72,16 +72,16 @@ export class ManagerChoice {
       this.#chosen = await Promise.any(this.#managers.others(than).map(ask))
       return true
     } catch {
-      // Nobody is better, or this process has no links any more.
+      // No manager is better, or this process has stopped its links.
       return false
     }
   }
 }
 
-/** Whether writes can get through from there. A leader that hears no majority is none for long. */
+/** True if this manager can get writes committed. A leader without a majority does not count, as it will soon step down. */
 async function knowsLeader(link: Link): Promise<boolean> {
   const envelope: ControlEnvelope = { params: {}, requestId: 'status', deadlineMs: answerMs, forwarded: false }
-  // Ahead of calls: one that takes seconds to go over the line is no sign of a manager without a leader.
+  // The session channel overtakes ordinary calls. A large call that takes seconds to send must not make this probe fail.
   const o = { deadlineMs: answerMs, channel: 'session' } as const
   try {
     const { leader, node, quorum } = (await link.call('control.status', envelope, o)) as Status
@@ -92,16 +92,16 @@ async function knowsLeader(link: Link): Promise<boolean> {
 }
 
 export interface PeerManagers {
-  /** Its own id, as soon as it has one. */
+  /** This peer's node id, once it has one. */
   self(): string
   readonly random: Random
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
   pool(): Pick<LinkPool, 'link' | 'dial'>
-  /** As last heard of. */
+  /** The last known managers. */
   managers(): readonly ManagerAddress[]
 }
 
-/** What a peer reaches: managers it is linked to first, the others by their addresses. */
+/** The managers that a peer can reach. Existing links are preferred to dialling. */
 export function managersOf({ self, random, pool, managers }: PeerManagers): ManagersInReach {
   const others = (): readonly ManagerAddress[] => managers().filter(({ node }) => node !== self())
   return {

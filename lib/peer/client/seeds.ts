@@ -1,4 +1,4 @@
-/** The addresses of a join string, as they are now: every name is looked up again and again, and stands for all that it names. */
+/** Resolves the addresses of a join string. Each host name expands to all its addresses and is resolved again periodically. */
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf } from '../../base/errors.js'
@@ -7,11 +7,11 @@ import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 /** Every address of a host; rejects when it has none. */
 export type Lookup = (host: string) => Promise<readonly string[]>
 
-/** How long an answer of the name service counts: pods and machines move. */
+/** How long a DNS answer is cached. Pods and machines change their addresses. */
 const lookupMs = 15_000
-/** A name service that is slow does not keep the other addresses waiting. */
+/** The longest wait for DNS, so that a slow lookup does not hold up the other addresses. */
 const waitMs = 2_000
-/** A name service that names everything is not asked to be dialled whole. */
+/** Limits the addresses dialled for one name, however many DNS returns. */
 const perNameMax = 32
 
 interface Entry {
@@ -20,7 +20,7 @@ interface Entry {
   atMs: number
   /** Why the last lookup failed. */
   why: string | undefined
-  /** Under way. */
+  /** The lookup in progress. */
   lookup: Promise<void> | undefined
 }
 
@@ -43,8 +43,8 @@ export class Seeds {
   }
 
   /**
-   * `host:port` of everybody to ask, each once. A name that cannot be looked up keeps what it last named; it never rejects.
-   * @param patienceMs for a slow name service
+   * Returns each distinct `host:port`. A name whose lookup fails keeps its previous addresses. Never rejects.
+   * @param patienceMs how long to wait for slow lookups
    */
   async list(patienceMs = waitMs): Promise<readonly string[]> {
     const late = deferred()
@@ -54,13 +54,13 @@ export class Seeds {
     return [...new Set(this.#entries.flatMap(({ found }) => found))]
   }
 
-  /** Names that name nobody, and why. */
+  /** The names that did not resolve, with the reason. */
   get unknown(): readonly { readonly said: string; readonly why: string }[] {
     return this.#entries.flatMap(({ said, found, why }) => (found.length === 0 && why !== undefined ? [{ said, why }] : []))
   }
 
   async #refresh(entry: Entry): Promise<void> {
-    // What named nobody is asked for again at once: the caller waits between its tries.
+    // Empty results are not cached. The caller already waits between attempts.
     if (entry.found.length > 0 && this.#clock.now() - entry.atMs < lookupMs) return
     entry.lookup ??= this.#look(entry).finally(() => {
       entry.lookup = undefined

@@ -19,7 +19,7 @@ const fail =
 const lost = fail('ERR_SKEIN_LINK_LOST', { node: 'm2' })
 const noQuorum = fail('ERR_SKEIN_NO_QUORUM', { voters: 3, reachable: 1 })
 
-/** A follower whose own tables hold an old value, and whose leader answers so; waits are over at once and cost what they say. */
+/** A follower with a stale local value and a scripted leader. Every wait completes at once and advances the clock. */
 function follower(
   answers: readonly (() => unknown)[],
   leads: 'm2' | 'nobody' = 'm2',
@@ -36,7 +36,7 @@ function follower(
     leading: () => false,
     isStopped: () => asked >= stopsAfter,
     leaderNode: () => (leads === 'nobody' ? undefined : leads),
-    async leaderNews(waitMs: number) {
+    async leaderChange(waitMs: number) {
       nowMs += waitMs
     },
     forward: async (_to: string, _verb: string, _params: unknown, { deadlineMs }: CallHead) => {
@@ -47,48 +47,48 @@ function follower(
   return new ControlServer(world as unknown as ControlWorld)
 }
 
-t.test('a follower waits for a leader that is slow for as long as its caller does', async (t) => {
+t.test('a follower waits for a slow leader until the caller’s deadline', async (t) => {
   const given: number[] = []
   const server = follower([() => ({ version: 1 })], 'm2', given)
   await server.call('kv.put', put, { ...head, deadlineMs: 30_000 })
   t.same(given, [30_000])
 })
 
-t.test('who stops while a write is open does not say that it never was', async (t) => {
+t.test('a manager that stops during a write does not claim that the write failed', async (t) => {
   await t.rejects(follower([lost], 'm2', [], 1).call('kv.put', put, head), { code: 'ERR_SKEIN_LINK_LOST', message: /may have/ })
   await t.rejects(follower([lost], 'm2', [], 1).call('kv.get', get, head), { code: 'ERR_SKEIN_STOPPED' })
   await t.rejects(follower([lost], 'm2', [], 0).call('kv.put', put, head), { code: 'ERR_SKEIN_STOPPED' })
 })
 
-t.test('a key read without a quorum is refused; only who asks for a stale one gets it', async (t) => {
+t.test('a key read without quorum is refused unless the caller accepts stale data', async (t) => {
   await t.rejects(follower([], 'nobody').call('kv.get', get, head), { code: 'ERR_SKEIN_NO_QUORUM' })
   await t.rejects(follower([noQuorum]).call('kv.get', get, head), { code: 'ERR_SKEIN_NO_QUORUM' })
   t.match(await follower([], 'nobody').call('kv.get', { ...get, stale: true }, head), { version: 3 })
 })
 
-t.test('a read that nobody answered was not half done: it has no unknown outcome', async (t) => {
+t.test('an unanswered read never reports an unknown outcome', async (t) => {
   await t.rejects(follower([lost]).call('kv.get', get, head), { code: 'ERR_SKEIN_NO_QUORUM' })
 })
 
-t.test('a write stays open when a later try of it is refused', async (t) => {
+t.test('the outcome of a write stays unknown when a retry is refused', async (t) => {
   const open = { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId: 'r-1' } }
   await t.rejects(follower([lost, noQuorum]).call('kv.put', put, head), open)
   await t.rejects(follower([lost, fail('ERR_SKEIN_BUSY', { limit: 'maxPendingProposals' })]).call('kv.put', put, head), open)
   await t.rejects(follower([lost, fail('ERR_SKEIN_NOT_LEADER', { leader: undefined })]).call('kv.put', put, head), open)
 })
 
-t.test('a write that was only ever refused has not happened, and says so', async (t) => {
+t.test('a write whose attempts were all refused reports a definite failure', async (t) => {
   await t.rejects(follower([noQuorum]).call('kv.put', put, head), { code: 'ERR_SKEIN_NO_QUORUM' })
   await t.rejects(follower([], 'nobody').call('kv.put', put, head), { code: 'ERR_SKEIN_NO_QUORUM' })
 })
 
-t.test('what the replicas decided answers for every try of a write', async (t) => {
+t.test('a committed outcome settles every attempt of a write', async (t) => {
   const conflict = fail('ERR_SKEIN_VERSION_CONFLICT', { expected: 1, current: 2 })
   await t.rejects(follower([lost, conflict]).call('kv.put', put, head), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
   t.equal(await follower([lost, () => 7]).call('kv.put', put, head), 7)
 })
 
-t.test('a write that waits for a leader that fell silent goes to the next one, under the same request id', async (t) => {
+t.test('a write to an unresponsive leader is retried on the next leader with the same request id', async (t) => {
   const clock = new ManualClock()
   let leader = 'm2'
   const asked: string[] = []
@@ -99,7 +99,7 @@ t.test('a write that waits for a leader that fell silent goes to the next one, u
     leading: () => false,
     isStopped: () => false,
     leaderNode: () => leader,
-    leaderNews: async () => undefined,
+    leaderChange: async () => undefined,
     forward: (node: string, _verb: string, _params: unknown, { requestId, signal }: CallHead) => {
       asked.push(`${node} ${requestId}`)
       if (node === 'm3') return Promise.resolve(7)
@@ -108,7 +108,7 @@ t.test('a write that waits for a leader that fell silent goes to the next one, u
   }
   const answer = new ControlServer(world as unknown as ControlWorld).call('kv.put', put, { ...head, deadlineMs: 60_000 })
   clock.advance(1_000)
-  t.same(asked, ['m2 r-1'], 'as long as it leads it is waited for')
+  t.same(asked, ['m2 r-1'], 'the call waits while the leader is unchanged')
   leader = 'm3'
   clock.advance(1_000)
   t.equal(await answer, 7)
@@ -116,7 +116,7 @@ t.test('a write that waits for a leader that fell silent goes to the next one, u
   t.equal(clock.pending, 0)
 })
 
-t.test('a manager that knows no leader though it reaches a majority does not ask for managers', async (t) => {
+t.test('a leaderless manager that reaches a majority does not report missing managers', async (t) => {
   const refusal = (reachable: number): Promise<unknown> => {
     const world = {
       clock: new ManualClock(),
@@ -169,7 +169,7 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
   t.equal(clock.pending, 0)
 })
 
-t.test('the watch of a manager’s own app goes on without a leader, and claims nothing meanwhile', async (t) => {
+t.test('a local watch stays open without a leader but sends no marks', async (t) => {
   const clock = new ManualClock()
   let leader: string | undefined
   const watchers = new Watchers(clock, 5)

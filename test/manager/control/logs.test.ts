@@ -10,7 +10,7 @@ const line = (atMs: number, text: string): Line => ({ stream: 'stdout', at: new 
 const task = (slot: number, node: string | undefined): Task =>
   ({ service: 'service00001', slot, generation: 1, node, handle: slot }) as unknown as Task
 
-/** Tasks and their lines; `appear` adds a task and tells the listener, as a store would. */
+/** Fake tasks and their logs. `appear` adds a task and notifies the listener, as a store would. */
 function world(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, first: readonly Task[]) {
   const tasks = [...first]
   let listener = (): void => undefined
@@ -58,7 +58,7 @@ t.test('the lines of several tasks come in the order of their times, and the str
   t.same(await texts(mergeLogs(sources, { follow: false }, undefined)), ['N1 a', 'N2 b', 'N2 c', 'N1 d'])
 })
 
-t.test('the tail is that of each task, as its node gives it: a chatty one hides no other', async (t) => {
+t.test('tail applies per task, so a noisy task does not hide the others', async (t) => {
   const { sources } = world({ [first as string]: of(line(1, 'a')), [second as string]: of(line(2, 'b'), line(3, 'c')) }, [
     task(1, 'n1'),
     task(2, 'n2'),
@@ -66,7 +66,7 @@ t.test('the tail is that of each task, as its node gives it: a chatty one hides 
   t.same(await texts(mergeLogs(sources, { follow: false, tail: 2 }, undefined)), ['N1 a', 'N2 b', 'N2 c'])
 })
 
-t.test('a node that cannot be asked is named in a line, and the others are heard', async (t) => {
+t.test('an unreachable node is reported in a line, and the other logs still arrive', async (t) => {
   const { sources } = world({ [first as string]: new Error('the link is down'), [second as string]: of(line(2, 'b')) }, [
     task(1, 'n1'),
     task(2, 'n2'),
@@ -76,16 +76,16 @@ t.test('a node that cannot be asked is named in a line, and the others are heard
   t.ok(found.includes('N2 b'))
   t.match(
     found.find((text) => text.startsWith('N1')),
-    /lines of service00001\.1\.1 on N1 are not to be had: the link is down/,
+    /lines of service00001\.1\.1 on N1 are unavailable: the link is down/,
   )
 })
 
-t.test('tasks without a node have no lines, and no task at all ends the stream', async (t) => {
+t.test('unassigned tasks have no logs, and the stream ends if there are no tasks', async (t) => {
   const { sources } = world({}, [task(1, undefined)])
   t.same(await texts(mergeLogs(sources, { follow: false }, undefined)), [])
 })
 
-t.test('whoever follows hears tasks that appear later, until the signal', async (t) => {
+t.test('followed logs include new tasks until the signal aborts', async (t) => {
   const gate = deferred()
   const endless = async function* (): AsyncGenerator<Line> {
     yield line(1, 'a')
@@ -103,7 +103,7 @@ t.test('whoever follows hears tasks that appear later, until the signal', async 
   t.same(found, ['a', 'b'])
 })
 
-t.test('a task of which its node has not heard yet is asked for again at the next news, and is no trouble', async (t) => {
+t.test('a task that its node has not received yet is retried silently at the next change', async (t) => {
   const early = new SkeinError('ERR_SKEIN_NOT_FOUND', 'no task of that id on this node', { kind: 'task', ref: first })
   const lines: Record<string, AsyncIterable<Line> | Error> = { [first]: early }
   const { sources, appear } = world(lines, [task(1, 'n1')])
@@ -132,7 +132,7 @@ t.test('a reader that stops reading stops the writers: no queue grows', async (t
   await lines.return(undefined)
 })
 
-t.test('a node that sends more than it was asked for fills no memory', async (t) => {
+t.test('lines beyond the requested tail are discarded', async (t) => {
   async function* flood(): AsyncGenerator<Line> {
     for (let count = 0; count < 100_000; count++) yield line(count, `${count}`)
   }

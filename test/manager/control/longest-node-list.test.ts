@@ -9,11 +9,11 @@ import { channels } from '../../../lib/wire/channels.js'
 import { encode } from '../../../lib/wire/codec.js'
 import { found, openHarness } from '../../store/harness.js'
 
-/** The longest that the leader says of a node. */
+/** The longest status message that the leader records for a node. */
 const message = 'silent together with many others: nothing is moved until it is clear who is cut off'
 const large = Number.MAX_SAFE_INTEGER
 
-t.test('the list of as many nodes as there may be, of whom as much is said as may be, fits one message', async (t) => {
+t.test('the largest possible node list fits in one message', async (t) => {
   const { store, submit } = await openHarness()
   await submit(found)
   const label = 'x'.repeat(Math.floor(nodesBytesMax / nodesMax) - 226)
@@ -55,13 +55,13 @@ t.test('the list of as many nodes as there may be, of whom as much is said as ma
   const server = new ControlServer(world as unknown as ControlWorld)
   const list: ControlVerbs['nodes.list'][1] = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
   t.equal(list.items.length, nodesMax)
-  t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a list this long says less of each worker')
+  t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a long list omits the health of workers')
   const one: ControlVerbs['nodes.get'][1] = await server.carryOut(
     'nodes.get',
     { ref: list.items[0]?.id ?? '' },
     { requestId: 'r', deadlineMs: 1_000 },
   )
-  t.match(one.load, { syncMs: 99_999 }, 'and all of it of one that is asked for')
+  t.match(one.load, { syncMs: 99_999 }, 'a single node includes its full load')
   const sizeBytes = encode({ type: 'result', id: large, value: list }).length
   t.comment(`${sizeBytes} of ${channels.rpc.maxBytes} bytes`)
   t.ok(sizeBytes < channels.rpc.maxBytes * 0.97, `${sizeBytes} bytes`)

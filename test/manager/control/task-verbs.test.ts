@@ -39,7 +39,7 @@ t.test('pages of any size give every task once, by the names of services, newest
   }
 })
 
-t.test('a task that goes between two pages takes no other with it', async (t) => {
+t.test('removing a task between two pages skips no other task', async (t) => {
   const { view, store, submit } = await world()
   const first = pageOfTasks(view, {}, '', 2)
   await submit({ op: 'tasks.remove', tasks: first.tasks.map(({ handle }) => handle) })

@@ -22,7 +22,7 @@ const worker = (id: string, isEphemeral: boolean): Op[] => [
   { op: 'node.status', id, state: 'down', message: '' },
 ]
 
-t.test('a node that is known from a backup is not forgotten: its labels wait for it', async (t) => {
+t.test('a node restored from a backup is kept, so that it gets its labels when it joins', async (t) => {
   const { store, clock, submit } = await openHarness()
   const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
   await submit(found, create, status)
@@ -73,7 +73,7 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   t.equal(names().length, 2, 'it no longer leads')
 })
 
-t.test('a wall clock that was a year ahead as they went down, and was put right, keeps them for no year', async (t) => {
+t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(found, ...worker('node00000001', true))
   const putRight = { after: clock.after.bind(clock), wallMs: () => clock.wallMs() - 365 * shownMs } as typeof clock

@@ -7,7 +7,7 @@ import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 type Follow = Parameters<Store['onChange']>[0]
 
-/** A keeper on a record that says when the next rotation is due; `fail` makes the next ones fail. */
+/** A keeper with a fake record of when rotation is due. `fail` makes the next rotations fail. */
 function world() {
   const clock = new ManualClock()
   const rotations: number[] = []
@@ -57,12 +57,12 @@ t.test('a leader makes the first keys at once, and the next every twelve hours',
   t.equal(followers.size, 0)
 })
 
-t.test('a wall clock that was ahead and is put right does not put a rotation off', async (t) => {
+t.test('setting the wall clock back does not postpone a rotation', async (t) => {
   const { keeper, rotations, pass, turn, state, clock, changed } = world()
   state.dueAtMs = rotationPeriodMs
   keeper.start()
   await turn()
-  // As the record says it from now on: a period, at each look anew.
+  // From now on the record reports a full period remaining at every check.
   Object.defineProperty(state, 'dueAtMs', { get: () => clock.now() + 30_000, set: () => undefined, configurable: true })
   await changed()
   for (let passed = 0; passed < 29_000; passed += 1_000) {
@@ -75,7 +75,7 @@ t.test('a wall clock that was ahead and is put right does not put a rotation off
   await keeper.stop()
 })
 
-t.test('a leader that comes after another goes on with its keys, and one without a record waits for it', async (t) => {
+t.test('a new leader keeps the existing keys, and waits if there is no cluster record', async (t) => {
   const { keeper, rotations, state, pass, changed, turn } = world()
   Object.assign(state, { isFounded: false, dueAtMs: 5_000 })
   keeper.start()
@@ -88,7 +88,7 @@ t.test('a leader that comes after another goes on with its keys, and one without
   await keeper.stop()
 })
 
-t.test('what could not be recorded is tried again, once', async (t) => {
+t.test('a failed rotation is retried once', async (t) => {
   const { keeper, rotations, state, pass, changed, turn } = world()
   state.failures = 2
   keeper.start()

@@ -2,7 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { type Duty, Leadership } from '../../../lib/manager/duties/leadership.js'
 
-/** Duties that write down when they begin and end; ending waits for `release`. */
+/** Duties that record their starts and stops. Stopping waits for `release`. */
 function recorded(log: string[], release: Promise<void> = Promise.resolve()): (term: number) => readonly Duty[] {
   return (term) =>
     ['a', 'b'].map((name) => ({
@@ -68,7 +68,7 @@ t.test('a duty that fails to stop does not keep the others from stopping', async
   t.match(errors, [/duty bad did not stop cleanly: no/])
 })
 
-t.test('who was stopped begins no duties any more, however late it hears that it leads', async (t) => {
+t.test('no duty starts if leadership is gained after stop', async (t) => {
   const log: string[] = []
   const leadership = new Leadership(recorded(log, Promise.resolve()), noError)
   await leadership.stop()

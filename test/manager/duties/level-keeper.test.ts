@@ -8,7 +8,7 @@ import { description, found, node, openHarness } from '../../store/harness.js'
 const seen = (id: string) =>
   ({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software: ownSoftware } }) as const
 
-t.test('the leader raises the level when the last manager is new and nobody holds it', async (t) => {
+t.test('the leader raises the level once all managers are upgraded and no hold is set', async (t) => {
   const { store, clock, submit } = await openHarness()
   const keeper = new LevelKeeper({ store, clock, logger: silentLogger })
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

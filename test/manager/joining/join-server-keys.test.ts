@@ -36,30 +36,27 @@ async function desk(confirm: () => Promise<void> = async () => undefined, given?
   }
 }
 
-t.test(
-  'members are told the keys of datagrams; who is none by its certificate, clients and the record’s readers are not',
-  async (t) => {
-    const { server, harness } = await desk()
-    t.equal(server.rotationDueInMs, 0, 'there are none yet')
-    t.equal(server.trust('member').keyring, undefined)
-    await server.rotateKeyring()
-    const ring = server.trust('member').keyring
-    if (ring === undefined) throw new Error('no keys')
-    t.equal(server.trust('stranger').keyring, undefined)
-    t.equal(
-      server.trust('member').keyring?.primary.secret,
-      ring.primary.secret,
-      'the same array: what is derived from it is derived once',
-    )
-    const secrets = [ring.primary, ring.next].map(({ secret }) => Buffer.from(secret))
-    const hex = (value: unknown): string =>
-      JSON.stringify(value, (_key, each: unknown) => (each instanceof Uint8Array ? Buffer.from(each).toString('hex') : each))
-    const open = [server.describe(), server.trust('stranger'), harness.store.view().cluster].map(hex).join()
-    for (const secret of secrets) t.notOk(open.includes(secret.toString('hex')))
-  },
-)
+t.test('only members get the datagram keys; strangers, clients and readers of the record do not', async (t) => {
+  const { server, harness } = await desk()
+  t.equal(server.rotationDueInMs, 0, 'there are none yet')
+  t.equal(server.trust('member').keyring, undefined)
+  await server.rotateKeyring()
+  const ring = server.trust('member').keyring
+  if (ring === undefined) throw new Error('no keys')
+  t.equal(server.trust('stranger').keyring, undefined)
+  t.equal(
+    server.trust('member').keyring?.primary.secret,
+    ring.primary.secret,
+    'the same array: what is derived from it is derived once',
+  )
+  const secrets = [ring.primary, ring.next].map(({ secret }) => Buffer.from(secret))
+  const hex = (value: unknown): string =>
+    JSON.stringify(value, (_key, each: unknown) => (each instanceof Uint8Array ? Buffer.from(each).toString('hex') : each))
+  const open = [server.describe(), server.trust('stranger'), harness.store.view().cluster].map(hex).join()
+  for (const secret of secrets) t.notOk(open.includes(secret.toString('hex')))
+})
 
-t.test('for changes that members need not hear of at once no news are made', async (t) => {
+t.test('no trust update is built for changes that members do not need at once', async (t) => {
   const { server, harness } = await desk()
   const trust = server.trust.bind(server)
   let made = 0
@@ -83,13 +80,13 @@ t.test('for changes that members need not hear of at once no news are made', asy
   }
   t.equal(made, 1)
   await server.rotateToken('worker')
-  t.match((await next).value, { removed: ['shortworker1', 'shortworker2'] }, 'told with the next that they must hear')
+  t.match((await next).value, { removed: ['shortworker1', 'shortworker2'] }, 'the change is sent with the next required update')
   t.equal(made, 2)
   over.abort()
   t.match(await news.next(), { done: true })
 })
 
-t.test('a token that this manager has not heard of yet is looked at again with all that was committed', async (t) => {
+t.test('an unknown token is checked again after the manager has caught up', async (t) => {
   const { server: leader, harness } = await desk()
   const { cluster, dataKey } = authority
   const before = harness.store.view().cluster
@@ -114,7 +111,7 @@ t.test('a token that this manager has not heard of yet is looked at again with a
   await t.rejects(ask('x'.repeat(26)), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'secret' } })
 })
 
-t.test('a rotation is due after twelve hours, and whoever leads then sees it', async (t) => {
+t.test('a rotation is due after twelve hours, whichever manager leads', async (t) => {
   const { server, at } = await desk()
   await server.rotateKeyring()
   t.equal(server.rotationDueInMs, rotationPeriodMs)
@@ -127,7 +124,7 @@ t.test('a rotation is due after twelve hours, and whoever leads then sees it', a
   t.equal(server.rotationDueInMs, rotationPeriodMs)
 })
 
-t.test('a record and its key come in one command, and a record without a key lets nobody be it', async (t) => {
+t.test('a node and its key are recorded in one command, and a record without a key cannot be claimed', async (t) => {
   const { server, harness } = await desk()
   const { cluster, access, dataKey } = authority
   const ask = async (id: string, role: 'manager' | 'worker', name: string) => {
@@ -147,7 +144,7 @@ t.test('a record and its key come in one command, and a record without a key let
   const answer = await server.join(request, binding)
   t.same(answer.dataKey, dataKey)
   t.same(seen, [fingerprint(request.publicKey)])
-  t.match(await server.join(request, binding), { role: 'manager', raftId: answer.raftId }, 'asked again, it is the same joining')
+  t.match(await server.join(request, binding), { role: 'manager', raftId: answer.raftId }, 'a repeated join is idempotent')
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ }
   await t.rejects(server.join(...(await ask('newmanager01', 'worker', 'thief'))), taken)
   const half = {
@@ -163,7 +160,7 @@ t.test('a record and its key come in one command, and a record without a key let
   await t.rejects(server.join(...(await ask('halfmanager1', 'worker', 'thief'))), taken)
 })
 
-t.test('who joins brings few labels, also under another name; what an operator set beside them stays', async (t) => {
+t.test('the labels of a joining node are limited, also on a rename, and operator labels are kept', async (t) => {
   const { server, harness } = await desk()
   const { cluster, access, dataKey } = authority
   const keys = await makeKeyPair()
@@ -196,7 +193,7 @@ t.test('who joins brings few labels, also under another name; what an operator s
 })
 
 t.test(
-  'a node renews with its latest key, or the one it asked for that with until the latest was seen; never with an older one',
+  'a node renews with its latest key, or with the previous key until the latest is used, but with no older key',
   async (t) => {
     const { server, harness } = await desk()
     const { cluster, access, dataKey } = authority
@@ -220,59 +217,56 @@ t.test(
     const third = await renew(second)
     const old = { code: 'ERR_SKEIN_FORBIDDEN', message: /another key since/ }
     await t.rejects(renew(first.publicKey), old)
-    const fourth = await renew(second) // the answer with the third was lost
+    const fourth = await renew(second) // the answer for the third key was lost
     await t.rejects(renew(third), old)
     await harness.submit({ op: 'node.desire', id, role: 'manager' })
     await server.seen({ node: id, key: fingerprint(second) })
     await server.seen({ node: id, key: fingerprint(fourth) })
-    await t.rejects(renew(second), old, 'stolen from the worker it was, it makes no manager')
+    await t.rejects(renew(second), old, 'the old worker key cannot obtain a manager certificate')
     await renew(fourth)
     t.equal(harness.store.view().node(id)?.role, 'manager')
   },
 )
 
-t.test(
-  'who asks again while its first request is still on its way into the record is taken in, not refused for it',
-  async (t) => {
-    const { harness } = await desk()
-    const { cluster, access, dataKey } = authority
-    const begun = deferred()
-    const committed = deferred()
-    const slow = {
-      view: () => harness.store.view(),
-      submit: async (...args: Parameters<Store['submit']>) => {
-        begun.resolve()
-        await committed.promise
-        return await harness.store.submit(...args)
-      },
-    }
-    const server = new JoinServer({
-      store: slow as unknown as Store,
-      random: seededRandom(1),
-      dataKey,
-      wallMs: () => 1_000,
-      managers: () => [],
-      confirm: async () => undefined,
-      raftIdTaken: () => false,
-    })
-    const id = 'newcomer0001'
-    const ask = async (keys: KeyPair) => {
-      const binding = randomBytes(32)
-      const { publicKey } = keys
-      const proof = provePossession(keys, { purpose: 'join', id, publicKey, binding })
-      const secret = tokenSecret(access, { cluster, dataKey }, 'worker')
-      const blank = { name: 'w1', address: 'a:1', availability: 'active', labels: {} } as const
-      return await server.join({ id, role: 'worker', secret, ...blank, publicKey, proof }, binding)
-    }
-    const keys = await makeKeyPair()
-    const answers = Promise.all([ask(keys), ask(keys)])
-    const thief = ask(await makeKeyPair())
-    await begun.promise
-    committed.resolve()
-    t.match(await answers, [
-      { name: 'w1', role: 'worker' },
-      { name: 'w1', role: 'worker' },
-    ])
-    await t.rejects(thief, { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ })
-  },
-)
+t.test('a join succeeds if it is retried while the first request is still committing', async (t) => {
+  const { harness } = await desk()
+  const { cluster, access, dataKey } = authority
+  const begun = deferred()
+  const committed = deferred()
+  const slow = {
+    view: () => harness.store.view(),
+    submit: async (...args: Parameters<Store['submit']>) => {
+      begun.resolve()
+      await committed.promise
+      return await harness.store.submit(...args)
+    },
+  }
+  const server = new JoinServer({
+    store: slow as unknown as Store,
+    random: seededRandom(1),
+    dataKey,
+    wallMs: () => 1_000,
+    managers: () => [],
+    confirm: async () => undefined,
+    raftIdTaken: () => false,
+  })
+  const id = 'newcomer0001'
+  const ask = async (keys: KeyPair) => {
+    const binding = randomBytes(32)
+    const { publicKey } = keys
+    const proof = provePossession(keys, { purpose: 'join', id, publicKey, binding })
+    const secret = tokenSecret(access, { cluster, dataKey }, 'worker')
+    const blank = { name: 'w1', address: 'a:1', availability: 'active', labels: {} } as const
+    return await server.join({ id, role: 'worker', secret, ...blank, publicKey, proof }, binding)
+  }
+  const keys = await makeKeyPair()
+  const answers = Promise.all([ask(keys), ask(keys)])
+  const thief = ask(await makeKeyPair())
+  await begun.promise
+  committed.resolve()
+  t.match(await answers, [
+    { name: 'w1', role: 'worker' },
+    { name: 'w1', role: 'worker' },
+  ])
+  await t.rejects(thief, { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ })
+})

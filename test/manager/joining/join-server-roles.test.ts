@@ -36,7 +36,7 @@ async function desk() {
   return { server, harness, renew, unit: (certificate: Uint8Array) => readCertificate(certificate).subject.unit }
 }
 
-t.test('a worker that is to be a manager is called, and is one by its next certificate', async (t) => {
+t.test('a promoted worker is notified and becomes a manager with its next certificate', async (t) => {
   const { server, harness, renew, unit } = await desk()
   const before = await renew(worker)
   t.match([before.role, before.raftId, before.dataKey, unit(before.certificate)], ['worker', undefined, undefined, 'worker'])
@@ -46,10 +46,10 @@ t.test('a worker that is to be a manager is called, and is one by its next certi
   t.match([answer.role, unit(answer.certificate)], ['manager', 'manager'])
   t.same(answer.dataKey, authority.dataKey)
   t.equal(harness.store.view().node(worker)?.raftId, answer.raftId)
-  t.same(server.trust('member').called, [manager, worker], 'said on: its answer may get lost')
+  t.same(server.trust('member').called, [manager, worker], 'the node is still listed, because its answer may be lost')
 })
 
-t.test('who was promoted and only dials out by now stays a worker until it has an address', async (t) => {
+t.test('a promoted outbound-only node stays a worker until it has an address', async (t) => {
   const { harness, renew } = await desk()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   await harness.submit({ op: 'node.status', id: worker, state: 'ready', message: '', address: '' })
@@ -58,7 +58,7 @@ t.test('who was promoted and only dials out by now stays a worker until it has a
   t.match(await renew(worker), { role: 'manager' })
 })
 
-t.test('an answer that got lost is given again: one raft id for one promotion', async (t) => {
+t.test('a retried renewal returns the same Raft id', async (t) => {
   const { harness, renew } = await desk()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   const [first, second] = [await renew(worker), await renew(worker)]
@@ -66,12 +66,12 @@ t.test('an answer that got lost is given again: one raft id for one promotion', 
   t.equal(second.raftId, first.raftId)
 })
 
-t.test('demoted, it gets a worker’s certificate and no data key; promoted again, another raft id', async (t) => {
+t.test('a demoted node gets a worker certificate and no data key, and a new Raft id if promoted again', async (t) => {
   const { server, harness, renew, unit } = await desk()
   await harness.submit({ op: 'node.desire', id: worker, role: 'manager' })
   const { raftId = 0 } = await renew(worker)
   await harness.submit({ op: 'node.desire', id: worker, role: 'worker' })
-  t.match(await renew(worker), { role: 'manager', raftId }, 'raft has not let it go yet')
+  t.match(await renew(worker), { role: 'manager', raftId }, 'the manager has not left Raft yet')
   await harness.submit({ op: 'node.become', id: worker, role: 'worker', raftId })
   t.match(server.trust('member'), { demoted: [worker], called: [manager] })
   const demoted = await renew(worker)

@@ -5,7 +5,7 @@ import { type DepartureWorld, handOver } from '../../../lib/manager/members/depa
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** The leader `a` of three; nobody it hands over to ever takes over. */
+/** Three managers with the leader `a`. No leadership transfer ever completes. */
 function leader() {
   const left = new Set<string>()
   const tried: number[] = []
@@ -48,7 +48,7 @@ function leader() {
   return { world, tried, leave, listeners }
 }
 
-t.test('a leader does not wait for a manager that says goodbye as well, nor hand over to one that has', async (t) => {
+t.test('a leader neither waits for nor transfers to a manager that is also leaving', async (t) => {
   const all = leader()
   const done = handOver(all.world)
   t.strictSame(all.tried, [2])

@@ -19,7 +19,7 @@ const refusal = (act: () => void): unknown => {
   }
 }
 
-t.test('a demotion is refused with how many would stay, answer and are needed', async (t) => {
+t.test('a refused demotion reports the remaining, reachable and required voters', async (t) => {
   t.equal(
     refusal(() => checkDemotable(node({ raftId: 3 }), view([1, 2, 3], 1, 2))),
     undefined,
@@ -39,12 +39,12 @@ t.test('a demotion is refused with how many would stay, answer and are needed', 
   t.match(
     refusal(() => checkDemotable(node({ raftId: 1 }), { ...view([1], 1), votersWanted: 1 })),
     { message: /only voter; one manager is to vote here .* with --managers 2 or more, promote another node/ },
-    'where one that is promoted would never vote, that is said',
+    'the error explains that a promoted node would not vote',
   )
   t.equal(
     refusal(() => checkDemotable(node({ raftId: 9 }), view([1], 1))),
     undefined,
-    'who does not vote costs nothing',
+    'a non-voter does not affect the quorum',
   )
   t.equal(
     refusal(() => checkDemotable(node({ role: 'worker', raftId: undefined }), view([1], 1))),
@@ -72,7 +72,7 @@ t.test('neither a node that is down nor one that only dials out can be promoted'
   )
 })
 
-t.test('a manager is removed only where the quorum stays, and the leader never', async (t) => {
+t.test('removal is refused for the leader and if it would lose the quorum', async (t) => {
   t.match(
     refusal(() => checkRemovable(node({ id: 'leads', raftId: 1 }), view([1, 2, 3], 1, 2, 3))),
     { message: /leads/ },

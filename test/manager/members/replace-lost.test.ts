@@ -2,7 +2,7 @@ import t from 'tap'
 import { lostBefore } from '../../../lib/manager/members/replace-lost.js'
 import type { Node } from '../../../lib/model/node.js'
 
-t.test('a newcomer in memory takes the place of a manager that kept nothing, at its address or of its name', (t) => {
+t.test('a joining in-memory manager replaces a lost one with the same address or name', (t) => {
   const old = { id: 'old', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as Node
   const newcomer = { id: 'new', name: 'm3', role: 'manager', address: 'h:1', isEphemeral: true } as const
   const moved = { ...newcomer, address: 'h:2' }

@@ -14,7 +14,7 @@ async function world() {
   return { store, clock, submit, leadership, retiring: { store, clock, term: () => leadership.signal } }
 }
 
-t.test('a manager has retired once raft has let it go', async (t) => {
+t.test('retire resolves once the manager has left Raft', async (t) => {
   const { store, submit, retiring } = await world()
   let isOver = false
   const over = retire(retiring, node, { deadlineMs: 1_000 }).then(() => {
@@ -24,10 +24,10 @@ t.test('a manager has retired once raft has let it go', async (t) => {
   t.match([isOver, store.view().node(node.id)?.becoming], [false, 'worker'])
   await submit({ op: 'node.become', id: node.id, role: 'worker', raftId: 2 })
   await over
-  await retire(retiring, node, { deadlineMs: 1_000 }) // a worker has
+  await retire(retiring, node, { deadlineMs: 1_000 }) // resolves at once for a worker
 })
 
-t.test('nobody waits longer than asked to, past the end of a leadership, or for who went away', async (t) => {
+t.test('retire stops waiting at the deadline, on loss of leadership and on abort', async (t) => {
   const { clock, leadership, retiring } = await world()
   const late = retire(retiring, node, { deadlineMs: 1_000 })
   const caller = new AbortController()

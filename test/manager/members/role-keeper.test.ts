@@ -9,11 +9,11 @@ import type { Change } from '../../../lib/store/changes.js'
 import type { ChangeListener } from '../../../lib/store/index.js'
 import { fakeClock } from '../../cli/fake-world.js'
 
-/** Raft and the managers' records as every leader of this cluster finds them. */
+/** A fake Raft configuration and manager records, shared by successive leaders. */
 class SharedWorld {
   conf: ConfState
   readonly wanted: number[]
-  /** What becomes of the next change: it goes through, or the leader dies before or after it did. */
+  /** The outcome of the next change: it commits, or the leader dies before or after the commit. */
   fate: 'done' | 'lost before' | 'lost after' = 'done'
   readonly changed: string[] = []
 
@@ -85,7 +85,7 @@ for (const fate of ['lost before', 'lost after'] as const) {
   )
 }
 
-t.test('a removal that takes a minute to commit is asked for once, and the record says so as soon as it is done', async (t) => {
+t.test('a slow removal is proposed once and recorded as soon as it commits', async (t) => {
   const clock = fakeClock()
   const committed = deferred()
   const released = deferred()
@@ -130,7 +130,7 @@ t.test('a removal that takes a minute to commit is asked for once, and the recor
   await keeper.stop()
 })
 
-t.test('a duty that is stopped while a removal is under way waits for it no longer', async (t) => {
+t.test('stopping the duty ends its wait for a pending removal', async (t) => {
   const shared = new SharedWorld([1, 2, 3], [1, 2])
   const waits = deferred<AbortSignal | undefined>()
   const { keeper } = shared.lead(1, (_change, { signal } = {}) => {
@@ -144,11 +144,11 @@ t.test('a duty that is stopped while a removal is under way waits for it no long
   t.equal(signal?.aborted, true)
 })
 
-t.test('a change of the records that comes while a step has found nothing to do is looked at as well', async (t) => {
+t.test('a change that arrives during an idle step triggers another step', async (t) => {
   const shared = new SharedWorld([1, 2], [1, 2])
   const { keeper, change } = shared.lead(1)
   keeper.start()
-  // In the same turn: the step is over, and has not said so yet.
+  // In this turn the step has finished, but its promise has not resolved yet.
   shared.wanted.pop()
   change()
   await new Promise((resolve) => setImmediate(resolve))

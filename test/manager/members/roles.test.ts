@@ -10,7 +10,7 @@ const conf = (voters: readonly number[], learners: readonly number[] = []): Conf
   learnersNext: [],
   autoLeave: false,
 })
-/** Every voter answers, unless it is said who does. */
+/** By default every voter is reachable. */
 const view = (part: Partial<RolesView>): RolesView => ({
   self: 1,
   conf: conf([1]),
@@ -26,7 +26,7 @@ const change = (type: 'v' | 'l' | 'r', nodeId: number): RolesStep => ({ type: 'c
 const wanted = (...ids: number[]) => ids.map((raftId) => ({ raftId, node: `n${raftId}` }))
 const seen = (match: number, recentActive = true) => ({ match, recentActive })
 
-t.test('a newcomer learns before it votes', async (t) => {
+t.test('a new manager is a learner before it votes', async (t) => {
   t.same(planRoles(view({ wanted: wanted(1, 2) })), change('l', 2))
 })
 
@@ -42,7 +42,7 @@ t.test('a learner votes only once it has caught up and answers', async (t) => {
   t.same(planRoles(view({ ...learning, progress: new Map([[2, seen(990)]]) })), change('v', 2))
 })
 
-t.test('where somebody else chooses who votes, a newcomer becomes a member and no more', async (t) => {
+t.test('if voters are chosen elsewhere, a new manager only becomes a learner', async (t) => {
   const learning = { conf: conf([1], [2]), votes: 'chosen' as const, progress: new Map([[2, seen(1_000)]]) }
   t.equal(planRoles(view({ ...learning, wanted: wanted(1, 2) })), undefined)
   t.same(planRoles(view({ ...learning, wanted: wanted(1, 2, 3) })), change('l', 3))
@@ -63,40 +63,37 @@ t.test('the leader never plans its own removal', async (t) => {
 
 t.test('a voter may go only while the rest keeps a majority that answers', async (t) => {
   t.ok(mayRemoveVoter(conf([1, 2, 3]), new Set([1, 2]), 3), 'the dead third of three')
-  t.notOk(mayRemoveVoter(conf([1, 2, 3]), new Set([1, 2]), 2), 'a live one while another is dead')
+  t.notOk(mayRemoveVoter(conf([1, 2, 3]), new Set([1, 2]), 2), 'a live voter while another voter is dead')
   t.notOk(mayRemoveVoter(conf([1]), new Set([1]), 1), 'the last one')
 })
 
-t.test('nobody leaves while too few of the others answer, and a newcomer that could help is not kept waiting', async (t) => {
+t.test('while too few voters answer, no member is removed but a new manager is still added', async (t) => {
   const losing = { conf: conf([1, 2, 3]), wanted: wanted(1, 2), answering: new Set([1, 3]) }
   t.equal(planRoles(view(losing)), undefined, 'of the two that stay only the leader answers')
   t.same(planRoles(view({ ...losing, wanted: wanted(1, 2, 4) })), change('l', 4))
-  t.same(planRoles(view({ ...losing, answering: new Set([1, 2]) })), change('r', 3), 'a dead one may go')
+  t.same(planRoles(view({ ...losing, answering: new Set([1, 2]) })), change('r', 3), 'a dead voter may be removed')
 })
 
-t.test('who is to be a worker leaves raft first; its record says so after, and is not taken back in', async (t) => {
+t.test('a demoted manager leaves Raft before its record changes, and is not added again', async (t) => {
   const leaving = wanted(2)
   t.same(planRoles(view({ conf: conf([1, 2, 3]), wanted: wanted(1, 3), leaving })), change('r', 2))
   t.same(planRoles(view({ conf: conf([1, 3]), wanted: wanted(1, 3), leaving })), { type: 'release', member: leaving[0] })
   t.same(planRoles(view({ conf: conf([1], [2]), wanted: wanted(1), leaving })), change('r', 2), 'a learner too')
 })
 
-t.test(
-  'a leader that is to be a worker hands over to the voter that stays and has the most, and only to such a one',
-  async (t) => {
-    const demoted = { conf: conf([1, 2, 3]), wanted: wanted(2, 3), leaving: wanted(1) }
-    const progress = new Map([
-      [2, seen(900)],
-      [3, seen(950)],
-    ])
-    t.same(planRoles(view({ ...demoted, progress })), { type: 'hand-over', to: 3 })
-    const few = { ...demoted, progress, answering: new Set([1, 3]) }
-    t.equal(planRoles(view(few)), undefined, 'the quorum could not do without it')
-    const both = { ...demoted, wanted: wanted(2), leaving: wanted(1, 3), progress }
-    t.same(planRoles(view(both)), change('r', 3), 'the other one that leaves goes first')
-    t.equal(planRoles(view({ conf: conf([1], [2]), wanted: wanted(2), leaving: wanted(1), commitIndex: 5_000 })), undefined)
-  },
-)
+t.test('a demoted leader transfers leadership only to the remaining voter with the longest log', async (t) => {
+  const demoted = { conf: conf([1, 2, 3]), wanted: wanted(2, 3), leaving: wanted(1) }
+  const progress = new Map([
+    [2, seen(900)],
+    [3, seen(950)],
+  ])
+  t.same(planRoles(view({ ...demoted, progress })), { type: 'hand-over', to: 3 })
+  const few = { ...demoted, progress, answering: new Set([1, 3]) }
+  t.equal(planRoles(view(few)), undefined, 'the quorum could not do without it')
+  const both = { ...demoted, wanted: wanted(2), leaving: wanted(1, 3), progress }
+  t.same(planRoles(view(both)), change('r', 3), 'the other one that leaves goes first')
+  t.equal(planRoles(view({ conf: conf([1], [2]), wanted: wanted(2), leaving: wanted(1), commitIndex: 5_000 })), undefined)
+})
 
 t.test('following the plan reaches the wanted voters, whatever the start, one safe change at a time', async () => {
   const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 6 })
@@ -109,7 +106,7 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       )
       let self = first
       const stay = want.filter((id) => !leave.includes(id))
-      // Raft goes on by somebody: the last one is never asked to leave.
+      // Raft needs at least one voter, so the last voter is never asked to leave.
       const wish = wanted(...(stay.length === 0 ? [first] : stay))
       let leaving = wanted(...leave.filter((id) => !wish.some(({ raftId }) => raftId === id)))
       for (let steps = 0; steps < 60; steps++) {
@@ -131,7 +128,7 @@ t.test('following the plan reaches the wanted voters, whatever the start, one sa
       }
       const names = (list: readonly number[]): string => [...list].sort().join()
       const isSettled = state.learners.length === 0 && leaving.length === 0
-      // A leader without a record (of which the plan knows nothing) stays until another one leads.
+      // A leader without a record is unknown to the plan, and stays until the leader changes.
       const expected = new Set([...wish.map(({ raftId }) => raftId), ...(isKnown(self) ? [] : [self])])
       return isSettled && names(state.voters) === names([...expected])
 

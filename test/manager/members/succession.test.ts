@@ -37,12 +37,12 @@ t.test('a leader that leaves for good hands over to a voter that stays, or makes
       { type: 'change', change: { type: 'v', nodeId: 3 } },
     ],
     [
-      'one that has just joined learns first',
+      'a new manager becomes a learner first',
       { conf: conf([1]), answering: new Set([1]), staying: [three] },
       { type: 'change', change: { type: 'l', nodeId: 3 } },
     ],
     [
-      'one that has not caught up is waited for',
+      'the leader waits for a learner to catch up',
       {
         conf: conf([1], [2]),
         answering: new Set([1]),

@@ -34,7 +34,7 @@ t.test('managers that start together ask for votes in turn, as soon as all are l
   t.end()
 })
 
-t.test('where one does not come the others go on without it after a while', (t) => {
+t.test('if one manager is missing, the others campaign after a delay', (t) => {
   const { clock, asked, link } = started(2)
   link(3)
   clock.advance(600)
@@ -50,7 +50,7 @@ t.test('where one does not come the others go on without it after a while', (t) 
   t.end()
 })
 
-t.test('nobody asks who hears a leader, has no majority, has no vote, or sees that another one has asked', (t) => {
+t.test('a manager does not campaign with a leader, without a majority or a vote, or in a newer term', (t) => {
   const rows: [string, (of: ReturnType<typeof started>) => void][] = [
     ['a leader is heard', ({ state }) => Object.assign(state, { leader: 2 })],
     ['another one has asked', ({ state }) => Object.assign(state, { term: 8 })],

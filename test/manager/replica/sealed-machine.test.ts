@@ -28,7 +28,7 @@ function digest({ store }: Replica): string {
     .digest('hex')
 }
 
-/** Commands as raft keeps them: by one leader, then by another, then one of a time when they lay open. */
+/** Log entries encrypted by two different leaders, followed by an unencrypted entry in the older format. */
 async function history(): Promise<Uint8Array[]> {
   const entries: Uint8Array[] = []
   for (const leader of [0, 1]) {
@@ -71,16 +71,19 @@ t.test('two managers that apply the same sealed log, one of them from a snapshot
   t.same(applyAll(two, entries.slice(3)), outcomes.slice(3))
   t.equal(digest(one), digest(two))
   t.equal(digest(one), digest(late))
-  t.equal(Buffer.from(one.store.view().key('old')?.value ?? []).toString(), 'open', 'what lay open was applied too')
+  t.equal(Buffer.from(one.store.view().key('old')?.value ?? []).toString(), 'open', 'the unencrypted entry was applied too')
 })
 
-t.test('neither an entry nor a chunk of a snapshot shows what was written', async (t) => {
+t.test('log entries and snapshot chunks contain no plaintext', async (t) => {
   const entries = await history()
   const one = await replica()
   applyAll(one, entries)
   const shown = Buffer.concat([...entries.slice(0, -1), ...(await chunksOf(one.machine))])
   t.notOk(shown.includes(marker))
-  t.ok(Buffer.concat([...snapshotChunks(one.store.view() as Tables)]).includes(marker), 'the same search finds it in an open one')
+  t.ok(
+    Buffer.concat([...snapshotChunks(one.store.view() as Tables)]).includes(marker),
+    'the same search finds the text in unencrypted data',
+  )
 })
 
 t.test('a retry is sealed anew and still applied once', async (t) => {
@@ -120,11 +123,11 @@ t.test('another data key, or chunks out of their order, stop the replica before 
   t.equal(digest(late), digest(one))
 })
 
-t.test('a snapshot that was taken before they were sealed is restored, wherever it was cut', async (t) => {
+t.test('an old unencrypted snapshot is restored, wherever its chunks are split', async (t) => {
   const one = await replica()
   applyAll(one, await history())
   const whole = Buffer.concat([...snapshotChunks(one.store.view() as Tables)])
-  // A later chunk may begin with any byte, also with the one by which a sealed one is told.
+  // A later chunk may begin with any byte, including the marker of sealed data.
   const large = await replica()
   applyAll(large, [
     large.log.seal(

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { connect } from '../../../lib/peer/client/client.js'
 
-t.test('connect refuses a misspelt option, and lets pass what is undefined or of other calls', async (t) => {
+t.test('connect refuses a misspelt option, but accepts undefined and shared options', async (t) => {
   const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'singal' }, message: /did you mean signal\?/ }
   await t.rejects(connect('no join string', { singal: new AbortController().signal } as object), refusal)
   for (const o of [{ singal: undefined }, { signal: undefined, deadlineMs: 1_000 }])

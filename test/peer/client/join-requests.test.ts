@@ -16,7 +16,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 const { certificate } = authority.credentials('worker', 'worker000001').state.own as OwnCertificate
 const taken = { certificate, trust: authority.trust, version: 1, name: 'w1', role: 'worker', managers: [] }
 
-/** A newcomer named w1 against a manager that answers so after so many milliseconds. @returns how it ended, and when */
+/** Joins as w1 against a scripted manager whose answer depends on the elapsed time. @returns the outcome and its time */
 async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free' | 'other', addresses = ['a:1']) {
   const clock = new ManualClock({ wallStartMs: Date.now() })
   let asked = 0
@@ -26,7 +26,7 @@ async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free'
     close: () => undefined,
     call: async () => {
       asked++
-      // The first address is a follower's, which knows who leads.
+      // The first address is a follower that knows the leader.
       if (addresses.length > 1 && asked % 2 === 1)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask the other', { leader: undefined })
       const how = answer(clock.now())
@@ -43,7 +43,7 @@ async function joining(answer: (nowMs: number) => keyof typeof heldName | 'free'
   return { ...(await joinBy(dial, addresses, clock)), dials }
 }
 
-/** @returns how it ended, and when */
+/** @returns the outcome and its time */
 async function joinBy(dial: (address: string) => Promise<unknown>, addresses: readonly string[], clock: ManualClock) {
   const random = seededRandom(1)
   const blank = { address: '', availability: 'active', labels: {}, role: 'worker', secret: '' } as const
@@ -72,31 +72,28 @@ async function joinBy(dial: (address: string) => Promise<unknown>, addresses: re
   return { end, atMs: clock.now(), left: clock.pending }
 }
 
-t.test(
-  'a newcomer waits for the name of one that kept nothing: briefly while that lives, longer while it is silent',
-  async (t) => {
-    t.match(await joining((nowMs) => (nowMs < 1_000 ? 'alive' : 'free')), { end: 'taken in', left: 0 })
-    t.match(await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free')), { end: 'taken in', left: 0 })
-    const byFollower = await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free'), ['follower:1', 'leader:1'])
-    t.match(byFollower, { end: 'taken in', left: 0 }, 'also where a follower is asked first')
-    const code = 'ERR_SKEIN_ALREADY_EXISTS'
-    const lives = await joining(() => 'alive')
-    t.match(lives, { end: { code, detail: { kind: 'node', name: 'w1' } }, left: 0 })
-    t.ok(lives.atMs >= 10_000 && lives.atMs < 13_000, `${lives.atMs} ms`)
-    const silent = await joining(() => 'silent')
-    t.match(silent, { end: { code }, left: 0 })
-    t.ok(silent.atMs >= 45_000 && silent.atMs < 50_000, `${silent.atMs} ms`)
-  },
-)
+t.test('a joining node waits briefly for a live ephemeral node’s name, and longer if that node is silent', async (t) => {
+  t.match(await joining((nowMs) => (nowMs < 1_000 ? 'alive' : 'free')), { end: 'taken in', left: 0 })
+  t.match(await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free')), { end: 'taken in', left: 0 })
+  const byFollower = await joining((nowMs) => (nowMs < 33_000 ? 'silent' : 'free'), ['follower:1', 'leader:1'])
+  t.match(byFollower, { end: 'taken in', left: 0 }, 'also where a follower is asked first')
+  const code = 'ERR_SKEIN_ALREADY_EXISTS'
+  const lives = await joining(() => 'alive')
+  t.match(lives, { end: { code, detail: { kind: 'node', name: 'w1' } }, left: 0 })
+  t.ok(lives.atMs >= 10_000 && lives.atMs < 13_000, `${lives.atMs} ms`)
+  const silent = await joining(() => 'silent')
+  t.match(silent, { end: { code }, left: 0 })
+  t.ok(silent.atMs >= 45_000 && silent.atMs < 50_000, `${silent.atMs} ms`)
+})
 
-t.test('who waits for a name hears at once that nobody is left whom it may trust', async (t) => {
+t.test('a node waiting for its name fails at once if no trusted manager remains', async (t) => {
   const { end, atMs, dials, left } = await joining((nowMs) => (nowMs < 5_000 ? 'silent' : 'other'))
   t.match(end, { code: 'ERR_SKEIN_BAD_CERTIFICATE' })
   t.ok(atMs < 10_000 && dials < 100, `${dials} dials in ${atMs} ms`)
   t.equal(left, 0)
 })
 
-t.test('of the managers that a worker names each is tried, as the first may be down', async (t) => {
+t.test('every manager that a worker suggests is tried, because the first may be down', async (t) => {
   const dialled: string[] = []
   const named = ['m1:1', 'm2:1', 'm3:1']
   const link = (role: string, answer: unknown) => ({

@@ -4,7 +4,7 @@ import { ManagerChoice } from '../../../lib/peer/client/manager-choice.js'
 
 type Says = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
 
-/** Managers by name, each at the address of its name; the first is the one that is at hand. */
+/** Fake managers whose addresses equal their names. The first manager is the initial choice. */
 function choiceOf(says: Record<string, Says>) {
   const dials: string[] = []
   const closed: string[] = []
@@ -41,7 +41,7 @@ function choiceOf(says: Record<string, Says>) {
   return { choice, first, says, chosen, dials, closed }
 }
 
-t.test('whoever knows a leader is kept, and nobody else is asked', async (t) => {
+t.test('a manager that knows a leader is kept, and no other manager is asked', async (t) => {
   const { choice, first, chosen, dials } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } })
   t.equal(await choice.better(first), false)
   t.equal(await chosen(), 'm1')
@@ -53,13 +53,13 @@ t.test('a manager that knows a leader takes the place of one that does not, for 
     const { choice, first, chosen, dials, closed } = choiceOf({ m1, m2: 'nothing', m3: { leader: 'm3' } })
     t.same(await Promise.all([choice.better(first), choice.better(first)]), [true, true])
     t.equal(await chosen(), 'm3')
-    t.same(dials, ['m2', 'm3'], 'callers that come together share one look')
+    t.same(dials, ['m2', 'm3'], 'concurrent callers share one search')
     t.same(closed, ['m2'], 'no link is left that nobody uses')
-    t.equal(await choice.better(first), true, 'known to who still waits at the first')
+    t.equal(await choice.better(first), true, 'a caller still using the first manager learns of the switch')
   }
 })
 
-t.test('where nobody knows a leader nothing changes, and no link is left', async (t) => {
+t.test('if no manager knows a leader, the choice stays and no link leaks', async (t) => {
   const { choice, first, chosen, closed } = choiceOf({ m1: { leader: undefined }, m2: 'nothing', m3: { leader: undefined } })
   t.equal(await choice.better(first), false)
   t.equal(await chosen(), 'm1')
@@ -86,7 +86,7 @@ t.test('a link that was chosen before is used again: streams may run over it', a
   t.notOk(closed.includes('m2'))
 })
 
-t.test('a process that has stopped its links looks for nobody', async (t) => {
+t.test('a process that has stopped its links finds no better manager', async (t) => {
   const stopped = (): never => {
     throw new Error('no links')
   }

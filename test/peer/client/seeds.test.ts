@@ -6,7 +6,7 @@ import { type AskOptions, askManagers } from '../../../lib/peer/client/ask-manag
 import { Seeds } from '../../../lib/peer/client/seeds.js'
 import { ManualClock } from '../../../lib/testing/index.js'
 
-/** A name service in a map. */
+/** A fake DNS resolver backed by a map. */
 function names(table: Map<string, readonly string[]>, asked: string[] = []) {
   return async (host: string): Promise<readonly string[]> => {
     asked.push(host)
@@ -16,7 +16,7 @@ function names(table: Map<string, readonly string[]>, asked: string[] = []) {
   }
 }
 
-t.test('a name stands for everything it names, each address once', async (t) => {
+t.test('a name expands to all its addresses, without duplicates', async (t) => {
   const table = new Map([
     ['seeds.example', ['10.0.0.1', '10.0.0.2', '::1']],
     ['10.0.0.2', ['10.0.0.2']],
@@ -25,7 +25,7 @@ t.test('a name stands for everything it names, each address once', async (t) => 
   t.strictSame(await seeds.list(), ['10.0.0.1:7946', '10.0.0.2:7946', '[::1]:7946'])
 })
 
-t.test('a name is looked up again after 15 s, and not before; when that fails what it last named stays', async (t) => {
+t.test('a name is cached for 15 s and keeps its addresses if the next lookup fails', async (t) => {
   const clock = new ManualClock()
   const table = new Map<string, readonly string[]>([['seeds', ['10.0.0.1']]])
   const asked: string[] = []
@@ -43,7 +43,7 @@ t.test('a name is looked up again after 15 s, and not before; when that fails wh
   t.strictSame(seeds.unknown, [])
 })
 
-t.test('a name that names nobody is asked for at every try, and says why', async (t) => {
+t.test('an unresolved name is looked up on every attempt and reports the reason', async (t) => {
   const table = new Map<string, readonly string[]>()
   const seeds = new Seeds(['soon:1'], names(table), new ManualClock())
   t.strictSame(await seeds.list(), [])
@@ -52,7 +52,7 @@ t.test('a name that names nobody is asked for at every try, and says why', async
   t.strictSame(await seeds.list(), ['10.0.0.1:1'])
 })
 
-t.test('a name service that never answers keeps nobody waiting for the other addresses', async (t) => {
+t.test('a hanging lookup does not hold up the other addresses', async (t) => {
   const clock = new ManualClock()
   const asked: string[] = []
   const lookup = async (host: string): Promise<readonly string[]> => {
@@ -68,10 +68,10 @@ t.test('a name service that never answers keeps nobody waiting for the other add
   await new Promise((resolve) => setImmediate(resolve))
   clock.advance(2_000)
   await again
-  t.strictSame(asked, ['slow', 'a'], 'one question at a time to each name')
+  t.strictSame(asked, ['slow', 'a'], 'one lookup at a time per name')
 })
 
-/** A pool in which dials end as told. */
+/** A pool with scripted dial results. */
 function ask(
   dial: (address: string) => Promise<Link>,
   addresses: AskOptions['addresses'],
@@ -97,7 +97,7 @@ function ask(
 const link = (answer: () => Promise<unknown>): Link => ({ call: answer, close: () => undefined }) as unknown as Link
 const refused = (address: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} refused`, { address })
 
-t.test('a dead first address, and one that is somebody else’s by now, do not stop joining', async (t) => {
+t.test('a dead address and a reassigned address do not prevent joining', async (t) => {
   const { answer, dialled } = ask(
     async (address) => {
       if (address === 'a:1') throw refused(address)
@@ -110,7 +110,7 @@ t.test('a dead first address, and one that is somebody else’s by now, do not s
   t.strictSame(dialled, ['a:1', 'b:1', 'c:1'])
 })
 
-t.test('who waits for somebody to answer hears why, once', async (t) => {
+t.test('a waiting caller is given the reason once', async (t) => {
   let tries = 0
   const { answer, said } = ask(
     async (address) => {
@@ -124,7 +124,7 @@ t.test('who waits for somebody to answer hears why, once', async (t) => {
   t.strictSame(said, ['a:1 refused'])
 })
 
-t.test('when nobody answers the error says every reason once, with its addresses, names without an address too', async (t) => {
+t.test('the final error lists each reason once with its addresses, including unresolved names', async (t) => {
   const seeds = new Seeds(
     ['a:1', 'b:1', 'gone:1'],
     names(
@@ -140,11 +140,12 @@ t.test('when nobody answers the error says every reason once, with its addresses
   }, seeds)
   await t.rejects(answer, {
     code: 'ERR_SKEIN_UNREACHABLE',
-    message: /^join: none of the addresses would: refused \(1\.1\.1\.1:1, 2\.2\.2\.2:1\); .*ENOTFOUND gone \(gone:1\)$/,
+    message:
+      /^join: none of the addresses would accept the request: refused \(1\.1\.1\.1:1, 2\.2\.2\.2:1\); .*ENOTFOUND gone \(gone:1\)$/,
   })
 })
 
-t.test('of another cluster everywhere is said at once; a token’s refusal by anybody too', async (t) => {
+t.test('joining fails at once if all addresses are in another cluster or any manager refuses the token', async (t) => {
   const other = ask(async () => {
     throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', 'another one', { ours: 'x', theirs: 'y' })
   }, ['a:1', 'b:1'])
@@ -176,7 +177,7 @@ t.test('two managers that name each other as the leader are not followed for eve
   t.ok(calls < 200, `${calls} calls`)
 })
 
-t.test('who stops is heard, whatever the asking waits for: names that name nobody, a name service, an answer', async (t) => {
+t.test('an abort ends the wait for unresolved names, for DNS and for an answer', async (t) => {
   const forever = async (): Promise<never> => await new Promise(() => undefined)
   const clock = new ManualClock()
   const waits: readonly [string, AskOptions['addresses'], () => Promise<Link>][] = [
