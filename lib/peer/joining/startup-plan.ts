@@ -51,11 +51,7 @@ export interface PlanWorld {
 export async function planPeer(world: PlanWorld): Promise<Plan> {
   const invitation = world.joinString === undefined ? undefined : parseJoinString(world.joinString)
   if (world.stored !== undefined) return comeBack(world, world.stored, invitation)
-  // Keys of an established peer without an identity mean a lost file. Founding again would overwrite the key to its log.
-  if (world.keys?.certificate !== undefined && world.keys.founding === undefined) {
-    const words = `dir ${world.dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
-    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
-  }
+  refuseLostIdentity(world)
   const keys = world.keys?.keys ?? (await makeKeyPair())
   const fresh = { format: 1, node: makeId(world.random), name: world.name, address: '', managers: [] } as const
   if (invitation === undefined) return await found(world, { ...fresh, managers: [] }, keys)
@@ -66,6 +62,13 @@ export async function planPeer(world: PlanWorld): Promise<Plan> {
     invitation,
     doubtful: undefined,
   }
+}
+
+/** Established keys without an identity mean a lost file. Founding again would overwrite the key to the peer's log. */
+function refuseLostIdentity({ dir, keys }: PlanWorld): void {
+  if (keys?.certificate === undefined || keys.founding !== undefined) return
+  const words = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
 }
 
 function comeBack({ dir, keys, name, isNamed }: PlanWorld, stored: StoredIdentity, invitation: Invitation | undefined): Plan {
