@@ -33,7 +33,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
     const accusersOf = (isMeant: (subject: string) => boolean): Set<string> =>
       new Set(failedSince(start).flatMap(({ observer, subject }) => (isMeant(subject) ? [observer] : [])))
     await network.cut?.(all.slice(0, -1).map((peer): Cut => [peer, members - 1]))
-    // By then what it says of them was heard, and had as long to be believed.
+    // By then the member's accusations have arrived, and have had as long again to take effect.
     await until('all others have given it up', () => accusersOf((subject) => subject === deaf).size === members - 1)
     await network.cut?.([])
     await group.untilComplete()
@@ -56,7 +56,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
       const counts = await Promise.all(group.members.map((member) => group.counts(member)))
       return counts.filter(({ isStreamOnly }) => isStreamOnly).length
     }
-    // The last has nobody left to try by datagram.
+    // The last member has no peer left to test datagrams against.
     await until('all but one on streams only', async () => (await streamOnly()) >= members - 1)
     t.strictSame(failedSince(start), [])
     const victim = group.members[2]

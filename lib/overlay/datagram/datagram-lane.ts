@@ -1,13 +1,15 @@
 import type { DatagramSocket } from './datagram-socket.js'
 import { type DropReason, dropReasons, payloadMaxBytes, Sealing, type SealingOptions } from './sealing.js'
 
-/** A genuine packet. `sender` proved to hold the cluster's key; anybody who holds it could have claimed that id. */
+/**
+ * An authenticated packet. The sender holds the cluster key, but any holder of that key could have claimed the id in `sender`.
+ */
 export interface Packet {
-  /** Where it came from: answer there. */
+  /** The source address, to which replies go. */
   readonly from: string
   /** Node id. */
   readonly sender: string
-  /** Which start of the sender's process. */
+  /** The start number of the sender's process. */
   readonly epoch: number
   readonly payload: Uint8Array
 }
@@ -19,7 +21,7 @@ export interface LaneCounters {
   readonly receivedBytes: number
   /** Not sent because no key is known yet. */
   readonly unsealed: number
-  /** Refused by our own system. */
+  /** Sends that the local operating system refused. */
   readonly localFaults: number
   /** Packets that arrived and were dropped, by reason. */
   readonly dropped: Readonly<Record<DropReason, number>>
@@ -28,8 +30,8 @@ export interface LaneCounters {
 export type DatagramLaneOptions = SealingOptions
 
 /**
- * Sealed datagrams between the nodes of one cluster: small, unordered, perhaps lost, never forged by a stranger and never twice.
- * Whether a peer can be reached this way is for the users of the lane to find out.
+ * Encrypted datagrams between the nodes of one cluster. Packets may be lost or reordered, but outsiders cannot forge or replay
+ * them. Callers must find out for themselves whether datagrams reach a peer.
  */
 export class DatagramLane implements AsyncDisposable {
   readonly #socket: DatagramSocket
@@ -59,7 +61,7 @@ export class DatagramLane implements AsyncDisposable {
     return payloadMaxBytes
   }
 
-  /** Of the key that seals what is sent now; undefined while none is known. */
+  /** Id of the key that seals outgoing packets, or undefined while no key is known. */
   get keyId(): number | undefined {
     return this.#sealing.keyId
   }
@@ -76,7 +78,7 @@ export class DatagramLane implements AsyncDisposable {
     }
   }
 
-  /** Never throws and never waits; false when it could not even be sealed, or its address cannot be reached from here. */
+  /** Never throws or blocks. Returns false if the packet could not be sealed or the address is unreachable from here. */
   send(address: string, payload: Uint8Array): boolean {
     const packet = this.#sealing.seal(payload)
     if (packet === undefined) {
@@ -89,12 +91,12 @@ export class DatagramLane implements AsyncDisposable {
     return true
   }
 
-  /** Tells every genuine packet from now on; one listener. */
+  /** Sets the single listener for authenticated packets. */
   onPacket(listener: (packet: Packet) => void): void {
     this.#listener = listener
   }
 
-  /** Any number of times. */
+  /** Idempotent. */
   async close(): Promise<void> {
     this.#listener = undefined
     await this.#socket.close()

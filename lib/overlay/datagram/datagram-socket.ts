@@ -1,16 +1,19 @@
-/** What arrived, and from where: an address is a claim of the network, never an identity. True when it was genuine, so that address works. */
+/**
+ * Receives a datagram and its source address, which proves no identity. Returns true if the packet was authentic, which shows
+ * that the address works.
+ */
 export type DatagramReader = (from: string, bytes: Uint8Array) => boolean
 
-/** Datagrams as the lane needs them. Bodies: UDP, and a network in memory. */
+/** The socket that the datagram lane uses. Implemented over UDP and in memory. */
 export interface DatagramSocket {
   /** The actual `host:port`. */
   readonly address: string
-  /** Never throws and never waits; it may be lost, come twice, or come late. False when it surely went nowhere: take another way. */
+  /** Never throws or blocks. The datagram may be lost, duplicated or delayed. Returns false if it was certainly not sent. */
   send(address: string, bytes: Uint8Array): boolean
   /** Begins delivery; called once. */
   open(read: DatagramReader): void
-  /** Sends that our own system refused (no route, no buffer, no such name, a family of addresses it does not reach): a fault here, never evidence about the other end. */
+  /** Sends that failed locally (no route, no buffer, unknown name, wrong address family). Not evidence about the peer. */
   readonly localFaults: number
-  /** Resolves when the port is free again. Any number of times. */
+  /** Resolves when the port is free again. Idempotent. */
   close(): Promise<void>
 }

@@ -3,33 +3,33 @@ export type LookupHost = (host: string) => Promise<readonly string[]>
 
 interface Entry {
   addresses: readonly string[]
-  /** Which of them is to be tried next, while nothing is heard from any. */
+  /** Index of the address to try next while no address has answered. */
   turn: number
   askedMs: number
-  /** Under way. */
+  /** A lookup is in progress. */
   isAsking: boolean
 }
 
-/** How long an answer counts, and how long it counts that there was none. */
+/** Cache lifetimes of successful and of failed lookups. */
 const knownMs = 15_000
 const unknownMs = 5_000
-/** Lookups at once: the system answers some four at a time, and disk writes wait in the same line. */
+/** Concurrent lookups. Node's thread pool has four threads by default, and disk writes share them. */
 const lookupsMax = 2
-/** Senders remembered; a flood of forged ones costs no more. */
+/** Source addresses remembered. Bounds the memory that a flood of forged addresses can take. */
 const heardMax = 16_384
-/** Names are what others say of themselves; past this many the one asked for longest ago is forgotten. */
+/** Host names cached. Other members supply the names, so beyond this limit the least recently resolved name is evicted. */
 const namesMax = 16_384
 
 /**
- * Addresses of names for those who will not wait: a packet to a name that is not known yet is lost, and the next one finds it. A name
- * service that hangs, or a thousand members that died with their names, hold nothing up.
+ * A non-blocking DNS cache. A packet to an unresolved name is dropped and starts a lookup for the next packet. Neither a hanging
+ * resolver nor a thousand dead names can delay sending.
  */
 export class HostAddresses {
   readonly #lookup: LookupHost
   readonly #nowMs: () => number
   readonly #entries = new Map<string, Entry>()
   #underWay = 0
-  /** Who sent something lately: since `#heardSinceMs`, and in the `knownMs` or more before. */
+  /** Recent source addresses in two generations: since `#heardSinceMs`, and in the period of at least `knownMs` before. */
   #heard: [now: Set<string>, before: Set<string>] = [new Set(), new Set()]
   #heardSinceMs = 0
 
@@ -38,7 +38,7 @@ export class HostAddresses {
     this.#nowMs = nowMs
   }
 
-  /** Something came from there: of a name with several addresses this one works. */
+  /** Records a packet from this address. `find` prefers such an address when a name has several. */
   heard(address: string): void {
     const nowMs = this.#nowMs()
     if (nowMs - this.#heardSinceMs > knownMs) {
@@ -48,7 +48,7 @@ export class HostAddresses {
     if (this.#heard[0].size < heardMax) this.#heard[0].add(address)
   }
 
-  /** Of its addresses the one that was heard, else each in turn; undefined while nothing is known. */
+  /** Returns an address of the host that sent a packet recently, or else each address in turn. Undefined while unresolved. */
   find(host: string): string | undefined {
     const entry = this.#entries.get(host)
     const ageMs = entry === undefined ? Number.POSITIVE_INFINITY : this.#nowMs() - entry.askedMs
@@ -61,7 +61,7 @@ export class HostAddresses {
   #oneOf(entry: Entry): string | undefined {
     const { addresses } = entry
     if (addresses.length < 2) return addresses[0]
-    // Where nothing arrives any more, what was heard once says nothing.
+    // Only arriving packets rotate the generations, so both are stale after a long silence.
     const [now, before] = this.#nowMs() - this.#heardSinceMs > 2 * knownMs ? [] : this.#heard
     return addresses.find((each) => now?.has(each) || before?.has(each)) ?? addresses[entry.turn++ % addresses.length]
   }
@@ -77,7 +77,7 @@ export class HostAddresses {
     try {
       entry.addresses = await this.#lookup(host)
     } catch {
-      // No address now: what was known stays, as a name service that fails for a while says nothing of its names.
+      // Keep the cached addresses: a resolver outage does not mean that they changed.
     }
     this.#underWay--
     entry.isAsking = false

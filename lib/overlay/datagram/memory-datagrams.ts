@@ -4,11 +4,11 @@ import type { DatagramReader, DatagramSocket } from './datagram-socket.js'
 /** What the network does with a datagram: the bytes of each copy that arrives. */
 export type Fate = (from: string, to: string, bytes: Uint8Array) => readonly Uint8Array[]
 
-/** A network in one process. Datagrams wait until `deliver` is called, so that a test says what happens when. */
+/** An in-process network. Datagrams wait until `deliver` is called, so a test controls the order of events. */
 export class MemoryDatagrams {
   readonly #sockets = new Map<string, MemorySocket>()
   #flying: { readonly from: string; readonly to: string; readonly bytes: Uint8Array }[] = []
-  /** Default: each arrives once, as it was. */
+  /** By default each datagram arrives once, unchanged. */
   fate: Fate = (_from, _to, bytes) => [bytes]
 
   /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
@@ -23,7 +23,7 @@ export class MemoryDatagrams {
     return socket
   }
 
-  /** Hands over everything under way, and what is sent in answer, until nothing flies; answers how many arrived. */
+  /** Delivers datagrams, replies included, until none is in flight. Returns the number delivered. */
   deliver(): number {
     let arrived = 0
     while (this.#flying.length > 0) {

@@ -1,11 +1,11 @@
 import { assert } from '../../base/assert.js'
 
 const words = 8
-/** Datagrams may overtake each other by so many; what is later than that counts as replayed. One word is always being refilled. */
+/** How many packets a datagram may lag before it counts as replayed. One word of the bitmap is always being refilled. */
 export const windowPackets = (words - 1) * 32
 
 /**
- * Which counters of one sender were seen: the highest, and a bit for each of those just before it.
+ * Tracks the counters received from one sender: the highest counter, and a bitmap of the counters just below it.
  * Source: RFC 6479, the window of IPsec and WireGuard.
  */
 export class ReplayWindow {

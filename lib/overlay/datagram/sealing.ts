@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js'
 import { type Keyring, keyOf } from '../../model/keyring.js'
 import { ReplayWindow } from './replay-window.js'
 
-/** The largest datagram sent or taken: fits IPv6's smallest path whole, with room for tunnels. */
+/** The largest datagram sent or accepted. Fits the minimum IPv6 MTU, with room for tunnel headers. */
 export const packetMaxBytes = 1200
 const headerBytes = 24
 const tagBytes = 16
@@ -49,21 +49,21 @@ export interface SealingOptions {
   readonly cluster: string
   /** Number of this start of the process, 0..2^48-1: higher each time, or a nonce would be used twice. */
   readonly epoch: number
-  /** The ring as it is now; undefined while none is known: then nothing is sealed and nothing opens. */
+  /** Returns the current keyring. While it returns undefined, no packet can be sealed or opened. */
   readonly keyring: () => Keyring | undefined
-  /** Senders remembered; past it the one silent for longest is forgotten, and its next packet taken as its first. Default 16,384. */
+  /** Senders remembered. Beyond this limit the longest-silent sender is evicted with its replay window. Default 16,384. */
   readonly sendersMax?: number
 }
 
 interface Sender {
   readonly id: string
-  /** By the secret of the cluster key they come from: after a rotation the same id may one day mean another key. */
+  /** Indexed by the cluster secret rather than the key id, because rotations eventually reuse ids. */
   readonly keys: Map<Uint8Array, SenderKey>
 }
 
 /**
- * One sender's key, and what it has sealed so far. Under another key nothing can be replayed, so nothing is remembered across them:
- * a false start that somebody claimed with a stolen key ends with that key.
+ * One sender's derived key and replay state. The state is per key, because a packet cannot be replayed under another key. An
+ * epoch forged with a stolen key therefore expires with that key.
  */
 interface SenderKey {
   readonly derived: Buffer
@@ -71,7 +71,7 @@ interface SenderKey {
   window: ReplayWindow
 }
 
-/** Seals what this process sends and opens what others sent; remembers what it must to refuse the same packet twice. */
+/** Seals outgoing packets, opens incoming packets and rejects replays. */
 export class Sealing {
   readonly #label: Buffer
   readonly #clusterTag: number
@@ -80,7 +80,7 @@ export class Sealing {
   readonly #keyring: () => Keyring | undefined
   readonly #sendersMax: number
   readonly #own: Sender
-  /** In the order last heard. */
+  /** Ordered by each sender's last packet, oldest first. */
   readonly #senders = new Map<bigint, Sender>()
   #extracted: { readonly of: Uint8Array; readonly key: Buffer } | undefined
   #counter = 0
@@ -111,7 +111,7 @@ export class Sealing {
     return this.#keyring()?.primary.id
   }
 
-  /** The packet; undefined when no key is known or the key may seal no more: use the links until the next one. */
+  /** Returns undefined if no key is known or the key is exhausted. The caller then uses links until the next key arrives. */
   seal(payload: Uint8Array): Uint8Array | undefined {
     assert(payload.length <= payloadMaxBytes, 'the sender keeps to payloadMaxBytes')
     const ring = this.#keyring()
@@ -132,7 +132,7 @@ export class Sealing {
     return packet
   }
 
-  /** Never throws, whatever the bytes; what a packet claims changes nothing until its seal has proved it. */
+  /** Never throws. A packet changes no state until it has been authenticated. */
   open(bytes: Uint8Array): Opened {
     const packet = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     if (packet.length > packetMaxBytes) return dropped('oversized')
@@ -152,7 +152,7 @@ export class Sealing {
     if (isReplayed) return dropped('replayed')
     const id = known?.id ?? unpackId(packed)
     if (id === undefined) return dropped('bad-seal')
-    // Whoever it names, a forged packet costs a derivation and a check of a seal at most, some 20 µs, and leaves nothing behind.
+    // A forged packet costs at most one key derivation and one tag check, about 20 µs, and leaves no state.
     const senderKey = used ?? this.#derive(id, key.secret)
     const payload = this.#unseal(packet, senderKey.derived)
     if (payload === undefined) return dropped('bad-seal')
@@ -172,7 +172,7 @@ export class Sealing {
       decipher.final()
       return payload
     } catch {
-      // Its only complaint is that the tag does not fit; what was deciphered is worth nothing then.
+      // `final` throws only on a tag mismatch, in which case the plaintext must be discarded.
       return undefined
     }
   }
@@ -198,7 +198,7 @@ export class Sealing {
     return made
   }
 
-  /** HKDF (RFC 5869) in its two steps: the first is the same for all senders, and the second is all that a forged packet may cost. */
+  /** HKDF (RFC 5869). The extract step is cached for all senders, so a forged packet costs only the expand step. */
   #derive(id: string, secret: Uint8Array): SenderKey {
     if (this.#extracted?.of !== secret) {
       this.#extracted = { of: secret, key: createHmac('sha256', this.#label).update(secret).digest() }
@@ -220,7 +220,7 @@ export class Sealing {
   }
 }
 
-/** What the ring holds no more opens nothing: whoever replays it is refused without being remembered. */
+/** Stores a sender's key and drops the keys that left the ring. Those keys open no packets, so they need no replay state. */
 function keep(sender: Sender, secret: Uint8Array, key: SenderKey, ring: Keyring): void {
   const live = [ring.previous, ring.primary, ring.next].map((each) => each?.secret)
   for (const old of sender.keys.keys()) if (!live.includes(old)) sender.keys.delete(old)

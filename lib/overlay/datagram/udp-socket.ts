@@ -8,7 +8,7 @@ import { foreignZone, parseListen } from '../transport/index.js'
 import type { DatagramReader, DatagramSocket } from './datagram-socket.js'
 import { HostAddresses } from './host-addresses.js'
 
-/** Bytes the system keeps for us while the event loop is busy: some 2,000 packets. */
+/** Kernel buffer for packets that arrive while the event loop is busy. Holds about 2,000 packets. */
 const receiveBufferBytes = 1024 * 1024
 
 /** Families of IP that a socket reaches; 0: both. */
@@ -24,7 +24,7 @@ export class UdpSocket implements DatagramSocket {
   readonly #socket: Socket
   readonly #family: Family
   readonly #hosts: HostAddresses
-  /** For IPv6, and for IPv4 too where it is bound to both. */
+  /** True for an IPv6 socket, including a dual-stack socket. */
   readonly #isSix: boolean
   #closed: Promise<void> | undefined
 
@@ -38,7 +38,7 @@ export class UdpSocket implements DatagramSocket {
       () => performance.now(),
     )
     this.address = formatHostPort({ host, port })
-    // Nothing to be done about one packet; the next one tells whether it was more.
+    // A failed packet is only counted. Later sends show whether the fault persists.
     socket.on('error', () => this.localFaults++)
   }
 
@@ -80,12 +80,12 @@ export class UdpSocket implements DatagramSocket {
     return true
   }
 
-  /** As this socket writes it; undefined when it is none, is not known yet, or is of a family that this socket does not reach. */
+  /** Converts an address to this socket's notation. Undefined if it is invalid, unresolved or of an unreachable family. */
   #targetOf(address: string): HostPort | undefined {
     const target = parseHostPort(address)
-    // Addresses are what others say of themselves: one that is none must not be more than a datagram lost.
+    // Other members supply the addresses. An invalid address must cost no more than a lost datagram.
     if (target === undefined || target.port === 0 || foreignZone(target.host) !== undefined) return undefined
-    // A name is not left to the socket: it would look it up for each packet, in the line in which disk writes wait.
+    // Resolve names through the cache. The socket would look them up for every packet, in the thread pool that disk writes use.
     const found = isIP(target.host) === 0 ? this.#hosts.find(target.host) : target.host
     if (found === undefined) return undefined
     const host = plain(found)
@@ -100,7 +100,7 @@ export class UdpSocket implements DatagramSocket {
   }
 }
 
-/** Bound to one address of IPv6 a socket reaches no IPv4; bound to all it reaches both. */
+/** A socket bound to one IPv6 address cannot reach IPv4. A socket bound to `::` reaches both families. */
 function familyOf(bound: string): Family {
   if (bound === '::') return 0
   return isIP(plain(bound)) === 4 ? 4 : 6

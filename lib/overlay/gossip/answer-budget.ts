@@ -1,17 +1,17 @@
-/** How much others may have this process say and look for by asking. A few bytes ask for many, and for a walk through all owners. Pure. */
+/** Rate limit for gossip requests. A request of a few bytes can cause a large reply and a scan of all owners. Pure. */
 
-/** Bytes of answers to one node in a second: of the largest tables there are, more than a link takes. */
+/** Reply bytes per node and second. This is more than a link carries, even for the largest tables. */
 export const answersMaxBytes = 16 * 1024 * 1024
-/** What a question counts for, whatever comes of it: so a second has some hundreds of them. */
+/** Fixed charge per request, which limits a node to a few hundred requests a second. */
 const questionBytes = 64 * 1024
 const periodMs = 1_000
 
 export class AnswerBudget {
-  /** By node, in this period. */
+  /** Bytes charged to each node in the current period. */
   readonly #spentBytes = new Map<string, number>()
   #periodEndsMs = Number.NEGATIVE_INFINITY
 
-  /** Whether this node has had its part of this period. */
+  /** Whether the node has used up its budget for the current period. */
   isSpent(node: string, nowMs: number): boolean {
     if (nowMs >= this.#periodEndsMs) {
       this.#spentBytes.clear()
@@ -20,7 +20,7 @@ export class AnswerBudget {
     return (this.#spentBytes.get(node) ?? 0) >= answersMaxBytes
   }
 
-  /** A question of this node was answered in so many bytes. */
+  /** Charges the node for one request and a reply of `bytes`. */
   spend(node: string, bytes: number): void {
     this.#spentBytes.set(node, (this.#spentBytes.get(node) ?? 0) + questionBytes + bytes)
   }

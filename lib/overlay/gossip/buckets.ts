@@ -1,8 +1,7 @@
-/** Digests of digests: equal hashes mean, but for 2^-64, that both hold the same of every owner they are about. Pure. */
+/** Hashes of digests. Equal hashes mean equal versions of all owners covered, except with probability 2^-64. Pure. */
 import { hashText, mix } from '../../base/hash.js'
 
 export const bucketCount = 256
-/** Of one hash. */
 export const hashBytes = 8
 
 /** 64 bits, as two halves. */
@@ -19,7 +18,7 @@ interface OwnerProgress {
 
 export interface Hashed {
   readonly owner: string
-  /** `summaryHash` of it. */
+  /** The `summaryHash` of the owner's summary. */
   readonly hash: Hash
 }
 
@@ -27,12 +26,12 @@ export function bucketOf(owner: string): number {
   return mix(hashText(owner)) % bucketCount
 }
 
-/** Of where somebody stands with one owner. */
+/** Hashes an owner's id and version summary. */
 export function summaryHash(owner: string, summary: OwnerProgress): Hash {
   return { high: halfOf(owner, 0x811c9dc5, summary), low: halfOf(owner, 0x9747b28c, summary) }
 }
 
-/** 8 bytes for all of them; their order does not matter. */
+/** One 8-byte hash over all owners, independent of their order. */
 export function fingerprintOf(owners: Iterable<Hashed>): Uint8Array {
   return sums(owners, 1, () => 0)
 }

@@ -1,12 +1,13 @@
 /**
- * How two processes find out what each of them lacks in one scope, and what is told then. Pure.
+ * Anti-entropy: two processes find and exchange the rows that each lacks in one scope. Pure.
  *
- * 1. The first sends a fingerprint of all it holds. Where it is the other's too, that was all: 8 bytes, however many owners there are.
- * 2. The other sends back a digest: where it stands with each owner. Of many owners it sends bucket hashes, and gets a digest of those that differ.
- * 3. A digest is answered with the rows its sender lacks, and with a list of the owners of whom the sender has more; the list with their rows.
+ * 1. A sends an 8-byte fingerprint of all its rows. If B has the same fingerprint, the exchange ends.
+ * 2. B replies with a digest: its version summary for each owner. With many owners B sends bucket hashes instead, and A sends a
+ * digest of the buckets that differ.
+ * 3. The receiver of a digest sends the rows that the other side lacks, and requests the owners for which it is behind.
  *
- * An author begins with a digest, of itself, and holds nothing else.
- * Source: van Renesse et al. 2008 (Scuttlebutt); fingerprint and buckets are two levels of a Merkle tree.
+ * An author holds only its own rows, so it starts with a digest of itself.
+ * Source: van Renesse et al. 2008 (Scuttlebutt). The fingerprint and the buckets are two levels of a Merkle tree.
  */
 import { type Random, shuffle } from '../../base/random.js'
 import { differing } from './buckets.js'
@@ -15,9 +16,9 @@ import { type Delta, deltaBytes, nothing, type Summary } from './keyspace.js'
 import { chunkBytes, deltaMessages, fittingCount, type GossipMessage, type OwnerSummary, type Range } from './messages.js'
 import type { Rights } from './rights.js'
 
-/** Past so many owners a digest of all of them is preceded by buckets: they cost 2 KB, and the digest what differs. */
+/** Above this many owners, bucket hashes (2 KB) are exchanged first and the digest covers only the buckets that differ. */
 export const ownersPerDigest = 500
-/** Bytes of rows in one answer, in chunks; the other asks again when it has them. */
+/** Bytes of rows in one reply, sent in chunks. The receiver then requests the rest. */
 export const answerBytes = 256 * 1024
 
 export interface ComparisonWorld {
@@ -54,7 +55,7 @@ export class Comparison {
     if (rights.part === 'author') return []
     const wrong = differing(hashes, holdings.bucketHashes())
     if (wrong.length === 0) return []
-    // As many as one digest holds, and at least one; in any order, so that every bucket has its turn.
+    // Choose as many buckets as fit one digest, and at least one. Shuffle them so that no bucket starves.
     const sizes = holdings.bucketSizes()
     let room = 2 * ownersPerDigest
     const chosen = shuffle(random, wrong).filter((bucket, index) => {
@@ -78,21 +79,21 @@ export class Comparison {
     return behind.length === 0 ? rows : [...rows, this.asking(behind)]
   }
 
-  /** Asks for all that follows on where this process stands with these owners. */
+  /** Requests all rows of these owners that are newer than the local versions. */
   asking(owners: Iterable<string>): GossipMessage {
     const { holdings } = this.#world
     const stands = [...new Set(owners)].map((owner) => ({ owner, ...holdings.standOf(owner) }))
     return this.#digestOf({ of: 'listed' }, 'is-answer', stands)
   }
 
-  /** An answer was cut: asks for more. What was left of a list is not known any more, and found by comparing again. */
+  /** Requests the rest of a truncated reply. The rest of a listed range is not remembered, so a new comparison finds it. */
   askingMore(to: string, range: Range, told: readonly string[]): GossipMessage {
-    // Who tells of itself alone may be an author, which compares nothing.
+    // A node that sent only its own rows may be an author, and authors ignore bucket hashes.
     if (told.every((owner) => owner === to)) return this.asking(told)
     return range.of === 'listed' || this.#isCrowded ? this.#buckets() : this.#digest(to, range, 'is-answer')
   }
 
-  /** What a reader holds and the holder did not list. It cannot tell the rows, which are not its own; that it has them it can. */
+  /** Owners that this reader has and the holder did not list. A reader may name them, but may not send their rows. */
   #unknownTo(theirs: ReadonlyMap<string, Summary>, range: Range): readonly string[] {
     const { holdings } = this.#world
     const mine = [...holdings.inRange(range, theirs)].map(({ owner }) => owner)
@@ -104,7 +105,7 @@ export class Comparison {
     const deltas: Delta[] = []
     let bytes = 0
     let isCut = false
-    // In any order: two answers under way at once bring different rows.
+    // Shuffle so that two concurrent replies carry different rows.
     for (const keyspace of shuffle(random, [...holdings.inRange(range, theirs)])) {
       if (!rights.mayTell(to, keyspace.owner)) continue
       let peer = theirs.get(keyspace.owner) ?? nothing
@@ -134,14 +135,17 @@ export class Comparison {
     return { type: 'buckets', scope, hashes: holdings.bucketHashes() }
   }
 
-  /** Of owners the other may not hear of it does not learn that they are there. */
+  /** Builds a digest without the owners that the recipient may not know about. */
   #digest(to: string, range: Range, answer: Digest['answer']): Digest {
     const { holdings, rights } = this.#world
     const owners = [...holdings.summaries(range)].filter(({ owner }) => rights.mayName(to, owner))
     return this.#digestOf(range, answer, owners)
   }
 
-  /** What does not fit is left for the next comparison: others have their turn then, and a list says nothing of those who are not on it. */
+  /**
+   * If the owners do not fit, lists a random subset and leaves the rest to later comparisons. A listed range implies nothing
+   * about the owners it omits.
+   */
   #digestOf(range: Range, answer: Digest['answer'], owners: readonly OwnerSummary[]): Digest {
     const { scope, random } = this.#world
     if (fittingCount(owners) === owners.length) return { type: 'digest', scope, range, answer, owners }

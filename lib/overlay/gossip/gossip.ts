@@ -13,17 +13,18 @@ export interface GossipOptions {
   /** Own node id. */
   readonly self: string
   /**
-   * Number of this start of the process: higher each time, by more than the lives that one start is likely to begin (when it joins a scope
-   * after leaving one, finds a later life of itself, or is outbid). Should they be more, others tell it of them, and it outbids those.
+   * The start number of this process. It should rise by more than the epochs that one run is likely to use. A run uses an epoch
+   * when it rejoins a scope or learns of a later epoch of itself. If the step was too small, peers report the later epoch and
+   * this process moves above it.
    */
   readonly epoch: number
   readonly clock: Clock
   readonly random: Random
-  /** Sends if there is a link and it has room: what is lost now is made up for by the next comparison. */
+  /** Sends if a link exists and has room. The next comparison repairs any loss. */
   readonly send: (to: string, bytes: Uint8Array) => boolean
-  /** Whether this node may speak of this owner in this scope. */
+  /** Whether `from` may send rows of this owner in this scope. */
   readonly accepts: (scope: string, from: string, owner: string) => boolean
-  /** Whether this node may be told of this owner in this scope. Default: as `accepts`. */
+  /** Whether `to` may receive rows of this owner in this scope. Defaults to `accepts`. */
   readonly tells?: (scope: string, to: string, owner: string) => boolean
   readonly timing?: Partial<SpaceTiming>
 }
@@ -38,11 +39,11 @@ export interface GossipCounters {
   readonly malformed: number
   /** Messages of scopes this process does not hold. */
   readonly strange: number
-  /** Messages not heard because their sender had asked for too much within a second. */
+  /** Messages dropped because their sender exceeded its request budget. */
   readonly overasked: number
-  /** Owners dropped because their rows weighed too much. */
+  /** Owners dropped because their rows exceeded the size limits. */
   readonly overfull: number
-  /** Values of rows that did not read: of another version, or nonsense. */
+  /** Row values that failed to decode, because they are malformed or from another version. */
   readonly unreadable: number
 }
 
@@ -57,16 +58,16 @@ interface Scope {
 }
 
 /**
- * Carries out what the spaces of one process decide: sends, times, decodes, and tells tables of their changes. It wakes when one of them
- * has something to do, at full `flushMs` since its start: what is new within one of them goes together.
+ * The runner for all gossip scopes of a process: sends, decodes, keeps the timer and notifies tables. It wakes only when a scope
+ * has work, on multiples of `flushMs` since the start, so that updates are batched.
  */
 export class Gossip implements AsyncDisposable {
   readonly #o: GossipOptions
   readonly #scopes = new Map<string, Scope>()
   #epoch: number
-  /** Above all own lives in scopes that were left: versions count anew in a new life, and never within one. */
+  /** An epoch above all those used in scopes that were left. Versions may restart only in a new epoch. */
   #nextLife = 0
-  /** When an owner last said something new, by this process's clock. */
+  /** When each owner's last update arrived, by the local clock. */
   readonly #heardMs = new Map<string, number>()
   /** Undefined while stopped. */
   #startedMs: number | undefined
@@ -80,7 +81,7 @@ export class Gossip implements AsyncDisposable {
   #overasked = 0
   readonly #budget = new AnswerBudget()
   #unreadable = 0
-  /** Of scopes that were left. */
+  /** The `overfull` count of scopes that were left. */
   #overfull = 0
 
   /** Does nothing until `start`. */
@@ -136,19 +137,19 @@ export class Gossip implements AsyncDisposable {
     this.#arm()
   }
 
-  /** This process goes by a later number than the one it started with: its rows are told anew, as of that start. */
+  /** Raises the epoch of this process and republishes its rows under the new epoch. */
   startedAs(epoch: number): void {
     if (epoch <= this.#epoch) return
     this.#epoch = epoch
     for (const scope of this.#scopes.keys()) this.#change(scope, (space) => space.outlive(epoch))
   }
 
-  /** Takes another part in a scope joined before. */
+  /** Changes the role of this process in a joined scope. */
   become(scope: string, part: Part): void {
     this.#change(scope, (space) => space.become(part))
   }
 
-  /** No longer; its rows are forgotten here. */
+  /** Leaves a scope and discards the local copy of its rows. */
   leave(scope: string): void {
     const space = this.#scopes.get(scope)?.space
     if (space === undefined) return
@@ -157,22 +158,22 @@ export class Gossip implements AsyncDisposable {
     this.#scopes.delete(scope)
   }
 
-  /** With whom to hold a scope from now on: nodes with a link. */
+  /** Sets the linked nodes with which the scope is replicated. */
   partners(scope: string, nodes: readonly string[]): void {
     this.#change(scope, (space) => space.partners(nodes))
   }
 
-  /** There is a new link to this node: what went into the one before may be lost. */
+  /** Schedules a comparison after a reconnect, because messages on the previous link may have been lost. */
   relinked(node: string): void {
     for (const scope of this.#scopes.keys()) this.#change(scope, (space) => space.greet(node))
   }
 
-  /** Readers that a holder tells what is new in a scope from now on: nodes with a link. */
+  /** Sets the linked readers to which this holder pushes the scope's updates. */
   readers(scope: string, nodes: readonly string[]): void {
     this.#change(scope, (space) => space.readers(nodes))
   }
 
-  /** Owners of whom anything is held in a scope, be it that all they wrote is gone. */
+  /** All owners known in a scope, including owners with no rows left. */
   known(scope: string): readonly string[] {
     return [...(this.#scopes.get(scope)?.space.known() ?? [])]
   }
@@ -187,7 +188,7 @@ export class Gossip implements AsyncDisposable {
     return this.#scopes.get(scope)?.space.holds(owner) ?? false
   }
 
-  /** Epoch of the life that is known of an owner in a scope, and that its rows there are of. */
+  /** The epoch of the owner's rows in a scope. */
   lifeOf(scope: string, owner: string): number | undefined {
     return this.#scopes.get(scope)?.space.summary(owner)?.epoch
   }
@@ -197,17 +198,17 @@ export class Gossip implements AsyncDisposable {
     return this.#scopes.get(scope)?.space.hides(owner) ?? false
   }
 
-  /** Owners that readers of a scope held since the last call and this holder does not, with the epoch of the life they hold. */
+  /** Owners that readers reported since the last call and this holder lacks, each with the reported epoch. */
   takeClaims(scope: string): ReadonlyMap<string, number> {
     return this.#scopes.get(scope)?.space.takeClaims() ?? new Map<string, number>()
   }
 
-  /** For a holder with the authority to say so: this owner has nothing in this scope any more, and everybody shall know. `epoch`: as claimed. */
+  /** Removes an owner's rows from the scope on all nodes. Only for a holder with that authority. `epoch` is from `takeClaims`. */
   retract(scope: string, owner: string, epoch?: number): void {
     this.#change(scope, (space) => space.retract(owner, epoch))
   }
 
-  /** What is concluded of an owner, in one scope or in every one. */
+  /** Sets an owner's membership state in one scope, or in all scopes. */
   standing(owner: string, standing: OwnerState, scope?: string): void {
     const nowMs = this.#o.clock.now()
     const scopes = scope === undefined ? [...this.#scopes.keys()] : [scope]
@@ -215,7 +216,7 @@ export class Gossip implements AsyncDisposable {
     if (standing === 'left' || standing === 'removed') this.#heardMs.delete(owner)
   }
 
-  /** A table of a scope joined before; the same one for the same name. */
+  /** Returns a table of a joined scope. The same name always gives the same instance. */
   table<T>(scope: string, name: string, reader: Reader<T>): Table<T> {
     const joined = this.#scopes.get(scope)
     assert(joined !== undefined, 'the scope is joined first')
@@ -235,7 +236,7 @@ export class Gossip implements AsyncDisposable {
     return table
   }
 
-  /** Milliseconds since the owner last said something new here; undefined: it never did. Never judged by the owner's own clock. */
+  /** Milliseconds since the owner's last update arrived, or undefined if none has. Uses the local clock only. */
   ageMs(owner: string): number | undefined {
     const heardMs = this.#heardMs.get(owner)
     return heardMs === undefined ? undefined : this.#o.clock.now() - heardMs
@@ -250,7 +251,7 @@ export class Gossip implements AsyncDisposable {
         this.#strange++
         return
       }
-      // Managers ask each other for everything there is, and are believed in more than that.
+      // Partners are managers, which are trusted and need every row, so they have no budget.
       const isBounded = !scope.space.isPartner(from)
       if (isBounded && this.#budget.isSpent(from, this.#o.clock.now())) {
         this.#overasked++
@@ -274,7 +275,7 @@ export class Gossip implements AsyncDisposable {
     this.#settle(joined)
   }
 
-  /** After whatever was done to a scope. */
+  /** Notifies tables and sets the timer. Call after every change to a scope. */
   #settle(scope: Scope): void {
     this.#tell(scope)
     this.#armFor(scope.space.wakeAtMs)
@@ -286,7 +287,7 @@ export class Gossip implements AsyncDisposable {
     if (wakeAtMs < Number.POSITIVE_INFINITY) this.#armFor(wakeAtMs)
   }
 
-  /** Never in the same turn, nor twice in one `flushMs`. */
+  /** Schedules a tick: never synchronously, and at most once per `flushMs`. */
   #armFor(wakeAtMs: number): void {
     const { clock, timing } = this.#o
     if (this.#startedMs === undefined || (this.#timer !== undefined && this.#timer.atMs <= wakeAtMs)) return
@@ -313,10 +314,10 @@ export class Gossip implements AsyncDisposable {
     this.#arm()
   }
 
-  /** Answers with how many bytes that were, those that found no link too. */
+  /** Returns the total size of the messages, including those that could not be sent. */
   #send(space: Space, sends: readonly Send[]): number {
     let saidBytes = 0
-    // What goes to many is encoded once.
+    // Encode a message once, however many recipients it has.
     const encoded = new Map<GossipMessage, Uint8Array>()
     for (const { to, message } of sends) {
       const bytes = encoded.get(message) ?? encodeGossip(message)

@@ -1,9 +1,9 @@
-/** Whose rows one process holds in one scope, whose of them are hidden, and of whom nothing is taken any more. Pure. */
+/** The owners of one scope as one process sees them: held, hidden or refused. Pure. */
 import { bucketCount, bucketHashes, bucketOf, fingerprintOf } from './buckets.js'
 import { Keyspace, nothing, type RowChange, type Summary } from './keyspace.js'
 import type { OwnerSummary, Range } from './messages.js'
 
-/** Epoch of one who may never come back. */
+/** The refused epoch of an owner that is banned permanently. */
 export const never = Number.MAX_SAFE_INTEGER
 
 export class Holdings {
@@ -12,9 +12,9 @@ export class Holdings {
   readonly #owners = new Map<string, Keyspace>()
   /** Owners dropped, with the last epoch that is refused. */
   readonly #gone = new Map<string, number>()
-  /** Since when each of them was seen to be refused. */
+  /** When `ageRefused` first saw each dropped owner. */
   readonly #goneSinceMs = new Map<string, number>()
-  /** Owners dropped for ever: not listed for others, who hear of it as this process did. */
+  /** Permanently banned owners. Digests omit them, because other nodes learn of a ban from the same source as this node. */
   readonly #banned = new Set<string>()
   readonly #hiddenSinceMs = new Map<string, number>()
   #changes: RowChange[] = []
@@ -23,7 +23,7 @@ export class Holdings {
     this.own = this.open(self, epoch)
   }
 
-  /** Owners held, and refused for some lives: how long a list of where this process stands is. */
+  /** The length of a full digest: held owners plus temporarily refused owners. */
   get size(): number {
     return this.#owners.size + this.#gone.size
   }
@@ -53,7 +53,7 @@ export class Holdings {
     return changes
   }
 
-  /** The own first; a copy, so that some of them may be dropped meanwhile. */
+  /** All held owners, this node first. Returns a copy, so callers may drop owners while iterating. */
   owners(): readonly string[] {
     return [...this.#owners.keys()]
   }
@@ -62,7 +62,7 @@ export class Holdings {
     return this.#hiddenSinceMs.has(owner)
   }
 
-  /** For the second time it counts from whichever is earlier. */
+  /** Hides an owner's rows. If they are already hidden, the earlier time applies. */
   hide(owner: string, sinceMs: number): void {
     const wasMs = this.#hiddenSinceMs.get(owner)
     this.#hiddenSinceMs.set(owner, Math.min(sinceMs, wasMs ?? sinceMs))
@@ -77,7 +77,7 @@ export class Holdings {
       this.#changes.push({ owner, table, key, prev: undefined, next: value })
   }
 
-  /** Owners hidden for so long. */
+  /** Owners that have been hidden for at least `ms`. */
   hiddenFor(ms: number, nowMs: number): readonly string[] {
     return [...this.#hiddenSinceMs].filter(([, sinceMs]) => nowMs - sinceMs >= ms).map(([owner]) => owner)
   }
@@ -97,7 +97,7 @@ export class Holdings {
     } else this.#gone.set(owner, Math.max(refusedEpoch, this.#gone.get(owner) ?? 0))
   }
 
-  /** To be called now and then: whoever was refused for so long is forgotten. Owners come and go for as long as a process runs. */
+  /** Forgets owners that have been refused for `ms`. Call periodically, or the list grows for as long as the process runs. */
   ageRefused(ms: number, nowMs: number): void {
     for (const owner of this.#gone.keys()) {
       const sinceMs = this.#goneSinceMs.get(owner) ?? nowMs
@@ -107,7 +107,7 @@ export class Holdings {
     for (const owner of this.#goneSinceMs.keys()) if (!this.#gone.has(owner)) this.#goneSinceMs.delete(owner)
   }
 
-  /** Nobody names this owner any more among those who were dropped for ever: its id is never used again, and need not be remembered. */
+  /** Forgets a ban once the cluster no longer lists the owner as removed. The id is never reused. */
   pardon(owner: string): void {
     this.#banned.delete(owner)
   }
@@ -117,19 +117,19 @@ export class Holdings {
     return this.#banned.has(owner) ? never : this.#gone.get(owner)
   }
 
-  /** Whatever this owner says is taken again, unless it was dropped for ever. */
+  /** Accepts the owner's updates again, unless the owner is banned. */
   readmit(owner: string): void {
     this.#gone.delete(owner)
   }
 
-  /** Refused owners are known to the end, so that nobody sends them again. */
+  /** The summary to report for an owner. Refused owners get the highest version, so that no peer resends their rows. */
   standOf(owner: string): Summary {
     const epoch = this.refusedEpoch(owner)
     if (epoch !== undefined) return { epoch, gc: never, max: never }
     return this.#owners.get(owner)?.summary ?? nothing
   }
 
-  /** Of all or some buckets the own first; of a listed range, `listed` in its order. */
+  /** The keyspaces in a range, the local keyspace first. A listed range follows the order of `listed` instead. */
   *inRange(range: Range, listed: ReadonlyMap<string, Summary>): Generator<Keyspace, void> {
     if (range.of !== 'listed') {
       const isInRange = membership(range)
@@ -142,7 +142,7 @@ export class Holdings {
     }
   }
 
-  /** Where this process stands; in a listed range only with itself. */
+  /** The local summaries for a range. A listed range yields only this node's own summary. */
   *summaries(range: Range): Generator<OwnerSummary, void> {
     for (const { owner, summary } of this.inRange(range, new Map([[this.own.owner, nothing]]))) yield { owner, ...summary }
     if (range.of === 'listed') return
@@ -150,7 +150,7 @@ export class Holdings {
     for (const owner of this.#gone.keys()) if (isInRange(owner)) yield { owner, ...this.standOf(owner) }
   }
 
-  /** How many owners a list of each bucket holds. */
+  /** The number of digest entries in each bucket. */
   bucketSizes(): Uint32Array {
     const sizes = new Uint32Array(bucketCount)
     for (const owners of [this.#owners, this.#gone]) {
@@ -163,14 +163,14 @@ export class Holdings {
   }
 
   /**
-   * Equal, but for 2^-64, where the same rows are shown. Who is refused does not count, since one that came later never heard of them; nor
-   * who is hidden, since each drops them in its own time.
+   * A hash of the visible owners, which collides with probability 2^-64. Refused owners are excluded because newer nodes never
+   * knew them. Hidden owners are excluded because each node drops them at a different time.
    */
   fingerprint(): Uint8Array {
     return fingerprintOf(this.#shown())
   }
 
-  /** The same for each bucket of owners. */
+  /** Like `fingerprint`, with one hash per bucket. */
   bucketHashes(): Uint8Array {
     return bucketHashes(this.#shown())
   }
@@ -180,7 +180,7 @@ export class Holdings {
   }
 }
 
-/** Whether an owner belongs to a range that is no list. */
+/** Returns a membership test for an `all` or `buckets` range. */
 function membership(range: Range): (owner: string) => boolean {
   const buckets = new Set(range.of === 'buckets' ? range.buckets : [])
   return (owner) => range.of === 'all' || buckets.has(bucketOf(owner))

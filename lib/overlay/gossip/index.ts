@@ -1,5 +1,5 @@
 /**
- * overlay/gossip: rows that only their owner writes, held alike by everybody in a scope.
+ * overlay/gossip: rows that only their owner writes, replicated to every node in a scope.
  *
  * May import: base, wire. Must never know: what a row says, how messages travel, who leads.
  * Source: van Renesse et al. 2008 (Scuttlebutt), chitchat's reset, moby's NetworkDB for what went wrong there.

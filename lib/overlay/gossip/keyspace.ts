@@ -1,9 +1,9 @@
 import { assert } from '../../base/assert.js'
 import { type Hash, summaryHash } from './buckets.js'
 
-/** How far a holder has come in one owner's rows. */
+/** How much of one owner's history a node has received. */
 export interface Summary {
-  /** Number of the start of the owner's process: a later one replaces everything of an earlier one. */
+  /** The start number of the owner's process. A later epoch replaces all rows of an earlier epoch. */
   readonly epoch: number
   /** Tombstones up to this version are forgotten. */
   readonly gc: number
@@ -11,7 +11,7 @@ export interface Summary {
   readonly max: number
 }
 
-/** Of nobody nothing is known. */
+/** The summary of an unknown owner. */
 export const nothing: Summary = { epoch: 0, gc: 0, max: 0 }
 
 export interface Row {
@@ -29,9 +29,9 @@ export interface Delta {
   readonly from: number
   readonly to: number
   readonly gc: number
-  /** Where the sender stands itself; beyond `to` there is more. */
+  /** The sender's highest version. If it exceeds `to`, more rows remain. */
   readonly max: number
-  /** The receiver missed tombstones that are forgotten by now: what it has and is not told again by `max` is gone. */
+  /** The receiver missed tombstones that have been purged. It must delete every row that is not resent up to `max`. */
   readonly reset: boolean
   readonly rows: readonly Row[]
 }
@@ -44,23 +44,23 @@ export interface RowChange {
   readonly next: Uint8Array | undefined
 }
 
-/** What came of a delta: `gap` means that rows before it are missing here. */
+/** The result of applying a delta. `gap` means that earlier rows are missing locally. */
 export type Applied = 'news' | 'known' | 'old' | 'gap'
 
-/** Bytes a row takes in a message, about. */
+/** The approximate encoded size of a row. */
 export function rowBytes({ table, key, value }: Row): number {
   return table.length + key.length + (value?.length ?? 0) + 16
 }
 
-/** The same for a delta; what is not its rows never takes more. */
+/** The approximate encoded size of a delta, with an upper bound for its header. */
 export function deltaBytes({ owner, rows }: Delta): number {
   return rows.reduce((sum, row) => sum + rowBytes(row), 100 + owner.length)
 }
 
-/** Above all versions of any owner: one that has begun the same life by itself learns from it that it must begin another. */
+/** Higher than any real version. An owner that started the same epoch itself sees this version and moves to the next epoch. */
 const retractedMax = 2 ** 48
 
-/** Past so many superseded entries the log is written anew. */
+/** Extra superseded entries that the log may hold before it is compacted. */
 const logSlack = 64
 const purgesPerGrace = 30
 
@@ -74,41 +74,41 @@ export class Keyspace {
   #gc = 0
   #max = 0
   #rows = new Map<string, Row>()
-  /** Of these the tombstones, in order of versions. */
+  /** The tombstones among `#rows`, in version order. */
   readonly #tombstones = new Map<string, Row>()
-  /** Every row at its place, in order of versions; an entry whose row has moved on is skipped. */
+  /** All rows in version order. Reads skip superseded entries. */
   #log: Row[] = []
   #bytes = 0
-  /** During a reset: live rows that were known before and are not confirmed yet. Still shown, so that nothing blinks. */
+  /** During a reset, the live rows that are not confirmed yet. They stay visible so that watchers see no flicker. */
   #doubtful: Map<string, Row> | undefined
   #doubtfulBytes = 0
   /** The reset is over when this version is reached. */
   #doubtUntil = 0
-  /** The owner's own: when each tombstone was set. */
+  /** When each tombstone was written. Kept only on the owner. */
   readonly #deletedAtMs = new Map<string, number>()
   #purgedMs = Number.NEGATIVE_INFINITY
-  /** Of where it stood when last asked. */
+  /** The cached hash and the summary from which it was computed. */
   #hashed: { readonly at: Summary; readonly hash: Hash } | undefined
   readonly #changed: (change: RowChange) => void
 
-  /** @param changed told of every visible change, synchronously */
+  /** @param changed called synchronously for every visible change */
   constructor(owner: string, epoch: number, changed: (change: RowChange) => void) {
     this.owner = owner
     this.#epoch = epoch
     this.#changed = changed
   }
 
-  /** False in the middle of a reset, or of catching up with one who forgot tombstones: then it would tell others less than they may know. */
+  /** False during a reset, or while catching up to the purged version. An incomplete copy must not be served to other nodes. */
   get isWhole(): boolean {
     return this.#doubtful === undefined && this.#max >= this.#gc
   }
 
-  /** What its rows weigh, tombstones and live ones that a reset has put in doubt among them. */
+  /** The size of all rows, including tombstones and rows that a reset has not confirmed yet. */
   get sizeBytes(): number {
     return this.#bytes + this.#doubtfulBytes
   }
 
-  /** The same rows, counted. */
+  /** The number of rows that `sizeBytes` covers. */
   get size(): number {
     return this.#rows.size + (this.#doubtful?.size ?? 0)
   }
@@ -117,7 +117,7 @@ export class Keyspace {
     return { epoch: this.#epoch, gc: this.#gc, max: this.#max }
   }
 
-  /** Of where it stands. */
+  /** The hash of the current summary. */
   get hash(): Hash {
     const { epoch, gc, max } = this.#hashed?.at ?? nothing
     if (this.#hashed === undefined || epoch !== this.#epoch || gc !== this.#gc || max !== this.#max)
@@ -125,7 +125,7 @@ export class Keyspace {
     return this.#hashed.hash
   }
 
-  /** Without live rows. */
+  /** True if there are no live rows. */
   get isEmpty(): boolean {
     return this.#rows.size === this.#tombstones.size && (this.#doubtful?.size ?? 0) === 0
   }
@@ -140,7 +140,7 @@ export class Keyspace {
     if (this.#doubtful !== undefined) yield* this.#doubtful.values()
   }
 
-  /** The owner's own write. An equal value is no write. */
+  /** Owner only. Writing an unchanged value does nothing. */
   write(table: string, key: string, value: Uint8Array): void {
     const was = this.get(table, key)
     if (was !== undefined && Buffer.compare(was, value) === 0) return
@@ -148,7 +148,7 @@ export class Keyspace {
     this.#put({ table, key, version: this.#max + 1, value })
   }
 
-  /** The owner's own. Nobody who was away may bring the row back: a tombstone stays until `purge`. */
+  /** Owner only. Leaves a tombstone until `purge`, so that a node that was offline cannot resurrect the row. */
   remove(table: string, key: string, nowMs: number): void {
     if (this.get(table, key) === undefined) return
     this.#deletedAtMs.set(nameOf(table, key), nowMs)
@@ -156,8 +156,8 @@ export class Keyspace {
   }
 
   /**
-   * The owner's own: forgets tombstones older than the grace; whoever did not hear of them by now is reset. Many at a time: who is in the
-   * middle of catching up begins anew with each step.
+   * Owner only. Purges tombstones older than `graceMs`, and nodes that missed them get a reset. Purges are batched, because each
+   * purge restarts any catch-up in progress.
    */
   purge(nowMs: number, graceMs: number): void {
     if (nowMs - this.#purgedMs < graceMs / purgesPerGrace) return
@@ -170,7 +170,7 @@ export class Keyspace {
     this.#forgetTombstones(gc)
   }
 
-  /** The owner found a later life of itself: it begins anew above that, with the rows it has. */
+  /** Owner only. Moves the live rows into a higher epoch, after the owner learned of a later epoch of itself. */
   beginAgain(epoch: number): void {
     assert(epoch > this.#epoch, 'epochs only rise')
     const live = [...this.rows()]
@@ -181,21 +181,21 @@ export class Keyspace {
     }
   }
 
-  /** What somebody who stands at `peer` lacks, up to about so many bytes and at least one row; undefined when nothing. */
+  /** The rows that a node at `peer` lacks, limited as in `deltaSince`. Undefined if there is nothing to send. */
   deltaFor(peer: Summary, budgetBytes: number): Delta | undefined {
     if (!this.isWhole) return undefined
     const isSameLife = peer.epoch === this.#epoch
-    // One that has more, and forgot less, learns what it may forget when we have what it has.
+    // A peer that is ahead but has purged less receives our purge version once we have caught up.
     const hasAll = peer.max > this.#max || (peer.max === this.#max && peer.gc >= this.#gc)
     if (peer.epoch > this.#epoch || (isSameLife && hasAll)) return undefined
-    // Of what was deleted since, and is forgotten there, we may hold rows: it would take nothing from us.
+    // The peer has purged deletions that we never saw. We may still hold those rows, so it would reject our delta.
     if (isSameLife && peer.gc > this.#max) return undefined
     const reset = isSameLife && peer.max < this.#gc && peer.gc < this.#gc
     const delta = this.deltaSince(isSameLife && !reset ? peer.max : 0, budgetBytes)
     return reset ? { ...delta, reset } : delta
   }
 
-  /** What follows on a version, up to about so many bytes and at least one row. */
+  /** The rows after version `from`: about `budgetBytes` at most, but at least one row. */
   deltaSince(from: number, budgetBytes: number): Delta {
     const rows: Row[] = []
     let bytes = 0
@@ -223,23 +223,23 @@ export class Keyspace {
     }
   }
 
-  /** Takes what another holder, or the owner, told. */
+  /** Applies a delta from the owner or from another holder. */
   apply(delta: Delta): Applied {
     if (delta.epoch < this.#epoch) return 'old'
-    // Its sender never heard of what was deleted up to there, and would bring it back.
+    // The sender missed deletions that we have purged, and would resurrect those rows.
     if (delta.epoch === this.#epoch && delta.max < this.#gc) return 'old'
     if (delta.epoch > this.#epoch) {
       if (delta.from > 0) return 'gap'
       this.#newLife(delta.epoch)
     } else if (delta.reset && this.#max < delta.gc && this.#gc < delta.gc) this.#doubt(delta.gc)
     else if (delta.from > this.#max || this.#missedTombstones(delta)) return 'gap'
-    // Told from the beginning: of the tombstones that are forgotten it never held a row.
+    // A copy that starts empty never held the rows of the purged tombstones.
     if (this.#max === 0 && this.#doubtful === undefined) this.#gc = Math.max(this.#gc, delta.gc)
     const was = this.#max
     for (const row of delta.rows) if (row.version > was) this.#put(row)
     this.#max = Math.max(this.#max, delta.to)
     if (this.#doubtful !== undefined) {
-      // What was overwritten meanwhile comes under its new version, further on.
+      // A row overwritten during the reset arrives later, under its new version.
       this.#doubtUntil = Math.max(this.#doubtUntil, delta.max)
       if (this.#max >= this.#doubtUntil) this.#sweep()
     }
@@ -247,7 +247,7 @@ export class Keyspace {
     return this.#max > was ? 'news' : 'known'
   }
 
-  /** Takes every row away for all who hold it: a life of its owner that the owner did not begin, and will outbid if it still writes. */
+  /** Deletes the rows on all nodes by starting an empty epoch for the owner. An owner that still runs moves above that epoch. */
   retract(): void {
     this.#newLife(this.#epoch + 1)
     this.#max = retractedMax
@@ -258,7 +258,7 @@ export class Keyspace {
     this.#newLife(this.#epoch)
   }
 
-  /** Rows deleted after what is known here may be missing from the delta without a trace. */
+  /** Whether the sender has purged tombstones that this copy never received. */
   #missedTombstones({ gc }: Delta): boolean {
     return this.#max > 0 && this.#max < gc && this.#gc < gc
   }
@@ -342,13 +342,13 @@ export class Keyspace {
     this.#log = []
   }
 
-  /** Rows are told anew from the beginning; what is not among them by the end is gone. */
+  /** Starts a reset. All rows are resent, and the rows still unconfirmed at the end are deleted. */
   #doubt(gc: number): void {
     for (const [name, row] of this.#tombstones) {
       this.#rows.delete(name)
       this.#bytes -= rowBytes(row)
     }
-    // Whoever begins one reset after another has only moved what was told since the last.
+    // Repeated resets stay cheap: each moves only the rows received since the previous reset.
     if (this.#doubtful === undefined) this.#doubtful = this.#rows
     else for (const [name, row] of this.#rows) this.#doubtful.set(name, row)
     this.#doubtfulBytes += this.#bytes

@@ -1,4 +1,4 @@
-/** What holders of one scope say to each other, and the bytes of it, read with suspicion. */
+/** Gossip messages and their encoding. Decoding treats all input as untrusted. */
 import {
   array,
   badMessage,
@@ -17,18 +17,18 @@ import { decode, encode } from '../../wire/index.js'
 import { bucketCount, hashBytes } from './buckets.js'
 import { type Delta, deltaBytes, type Row, type Summary } from './keyspace.js'
 
-/** The largest message, encoded: one of the links' gossip channel. */
+/** The largest encoded message, which is the limit of a link's gossip channel. */
 export const gossipMessageMaxBytes = 64 * 1024
-/** Rows of one message, about, before encoding. */
+/** Approximate bytes of rows in one message. */
 export const chunkBytes = 48 * 1024
 /** Largest row. */
 export const rowMaxBytes = 16 * 1024
-/** Names of tables and keys: plain, so that their length is their size. */
+/** Table names and keys are printable ASCII, so their length equals their size in bytes. */
 export const nameForm = /^[\x20-\x7e]{0,256}$/
 
-/** Bytes of a message but its rows or owners, at most: the longest scope, a range that names every bucket. */
+/** Upper bound for a message without its rows or owners: the longest scope name plus a range of all buckets. */
 const headBytes = 2 * 1024
-/** Bytes of a summary but its owner's name, at most: three numbers of nine, and what tells their lengths. */
+/** Upper bound for a summary without the owner's name: three 9-byte numbers plus length prefixes. */
 const summaryHeadBytes = 32
 
 /** Which owners a digest speaks about: all the sender knows, those listed, or those in some buckets. */
@@ -42,9 +42,9 @@ export interface OwnerSummary extends Summary {
 }
 
 export type GossipMessage =
-  /** 8 bytes that are the same where the same is held; who holds something else says where it stands. */
+  /** An 8-byte hash of the sender's state. A receiver whose hash differs replies with a digest or bucket hashes. */
   | { readonly type: 'fingerprint'; readonly scope: string; readonly hash: Uint8Array }
-  /** Where the sender stands. `wants-answer`: tell me also where you do, as far as I can help. */
+  /** The sender's version summaries. With `wants-answer`, the receiver also requests the rows that it lacks. */
   | {
       readonly type: 'digest'
       readonly scope: string
@@ -54,7 +54,7 @@ export type GossipMessage =
     }
   /** A digest of digests, for many owners: 8 bytes for each of 256 buckets. */
   | { readonly type: 'buckets'; readonly scope: string; readonly hashes: Uint8Array }
-  /** `more`: the range of a digest that this did not answer in full; ask again. `push`: sent unasked. */
+  /** `more` is the range to request again after a truncated reply. `push` marks an unsolicited message. */
   | {
       readonly type: 'deltas'
       readonly scope: string
@@ -156,7 +156,7 @@ const boundedBytes = refine(bytes, (value, path) => {
   throw badMessage(path, `at most ${rowMaxBytes} bytes`, value)
 })
 
-/** Versions rise within (from, to]: what the order of the rows rests on. */
+/** Checks that versions ascend within (from, to], because the order of the keyspace's log depends on it. */
 const delta: Reader<Delta> = refine(
   object({
     owner: name,

@@ -1,8 +1,10 @@
-/** What one process may tell others in one scope, and what it hears from them. Pure. */
+/** Which rows a process may send and accept in one scope. Pure. */
 
 /**
- * `holder`: keeps everybody's rows and passes them on. `reader`: keeps everybody's rows and tells its own, to holders.
- * `author`: only tells its own, to holders.
+ * The role of a process in a scope.
+ * - `holder` stores all rows and relays them.
+ * - `reader` stores all rows and sends only its own, to holders.
+ * - `author` stores only its own rows and sends them to holders.
  */
 export type Part = 'holder' | 'reader' | 'author'
 
@@ -10,18 +12,18 @@ export interface RightsOptions {
   /** Own node id. */
   readonly self: string
   readonly part: Part
-  /** Whether this node may speak of this owner; a worker only of itself. */
+  /** Whether `from` may send rows of this owner. A worker may send only its own. */
   readonly accepts: (from: string, owner: string) => boolean
-  /** Whether this node may be told of this owner. Default: as `accepts`. */
+  /** Whether `to` may receive rows of this owner. Defaults to `accepts`. */
   readonly tells?: (to: string, owner: string) => boolean
 }
 
-/** The latest life an owner may claim for itself: it leaves room for those that others begin by retracting, and far from the last. */
+/** The highest epoch that an owner may claim. Leaves ample room for the epochs that retractions start. */
 export const claimedEpochMax = 2 ** 52
 
 /**
- * The latest life of another that a holder of nothing acts on because a reader claims to hold it: should that be a lie, the other has room to
- * outbid what is retracted then, as often as it takes.
+ * The highest epoch that a holder retracts on a reader's claim alone. If the claim is false, the owner still has room to move
+ * above the retraction as often as needed.
  */
 export const claimedForOthersMax = 2 ** 51
 
@@ -34,24 +36,24 @@ export class Rights {
     this.#o = options
   }
 
-  /** Rows of this owner, to this node. */
+  /** Whether the owner's rows may be sent to this node. */
   mayTell(to: string, owner: string): boolean {
     return (this.part === 'holder' || owner === this.#o.self) && this.#tells(to, owner)
   }
 
-  /** That this owner is there, to this node. */
+  /** Whether this node may learn that the owner exists. */
   mayName(to: string, owner: string): boolean {
     return owner === this.#o.self || this.#tells(to, owner)
   }
 
-  /** Of another's life, by this node. */
+  /** Whether `from` may report this epoch of an owner other than the local node. */
   mayHear(from: string, { owner, epoch }: { readonly owner: string; readonly epoch: number }): boolean {
     const { self, accepts } = this.#o
     if (this.part === 'author' || owner === self) return false
     return (from !== owner || epoch <= claimedEpochMax) && accepts(from, owner)
   }
 
-  /** Of one's own former life, by this node. */
+  /** Whether `from` may report epochs of the local node. */
   mayHearOfSelf(from: string): boolean {
     return this.#o.accepts(from, this.#o.self)
   }

@@ -1,4 +1,7 @@
-/** One scope as one process takes part in it: what it writes, what is news and goes round at once, and when it compares itself with whom. Pure: time and chance are parameters. */
+/**
+ * The gossip core for one scope: local writes, pushes of updates, and the schedule of comparisons. Pure: time and randomness are
+ * parameters.
+ */
 import { assert } from '../../base/assert.js'
 import { pick, type Random, shuffle } from '../../base/random.js'
 import { Comparison } from './comparison.js'
@@ -9,11 +12,11 @@ import { claimedEpochMax, claimedForOthersMax, type Part, Rights, type RightsOpt
 
 /** Milliseconds and bounds of one scope's gossip. */
 export interface SpaceTiming {
-  /** Between two looks at what is new. Default 100. */
+  /** Interval between pushes of updates. Default 100. */
   readonly flushMs: number
-  /** Between two comparisons with one partner. Default 1,000. */
+  /** Interval between comparisons, each with one partner. Default 1,000. */
   readonly syncMs: number
-  /** Partners told at once of what is new, and others once more. Default 3. */
+  /** Random partners per push. Each update is pushed twice. Default 3. */
   readonly fanout: number
   /** A tombstone is kept this long. Default 30 min. */
   readonly tombstoneMs: number
@@ -43,45 +46,53 @@ export interface Send {
 }
 
 /**
- * What others conclude of an owner: `failed` hides its rows, `left` too, and drops them soon, `removed` drops them for ever; `unlisted`: those
- * who name the removed no longer name it.
+ * An owner's membership state.
+ * - `failed` hides its rows.
+ * - `left` hides its rows and drops them soon.
+ * - `removed` drops its rows and bans the owner.
+ * - `unlisted` means that the cluster no longer lists the owner as removed.
  */
 export type OwnerState = 'alive' | 'failed' | 'left' | 'removed' | 'unlisted'
 
-/** A reader of more owners than this compares itself that much more seldom: pushes go over links and are hardly ever lost. */
+/** Above this many owners a reader compares proportionally less often. Pushes use links and are rarely lost. */
 const ownersPerReaderSync = 50
-/** Who is no holder waits twice as long after each comparison that nothing happened before, up to so many times `syncMs`. */
+/** Readers and authors double their comparison interval while idle, up to this multiple of `syncMs`. */
 const calmMax = 8
-/** Who is behind does not wait for its turn, so many times in a row, and seldom after that: while many owners write, or one without bound, everybody always is. */
+/**
+ * A node that is missing rows compares again early, at most this many times in a row and rarely after that. Without the limit,
+ * constant writes would make every node compare without pause.
+ */
 const hurriesMax = 16
-/** Readers compared with at one flush after it caught up: those that lack the same all ask for it. */
+/** Readers compared per flush after a holder has caught up. Limited because they all request the same missing rows. */
 const owedAtOnce = 64
-/** Rows of an owner that is said to have left are kept this long, hidden: anybody may say so, and it objects if that is not true. */
+/**
+ * How long the hidden rows of an owner reported as left are kept. Any member can report that, so the owner gets time to refute.
+ */
 const objectionMs = 60_000
-/** News of others passed on in one flush; own news goes first and is not counted. */
+/** Bytes of other owners' updates relayed per flush. Local updates go first and do not count. */
 const relayBytes = 64 * 1024
-/** What one other owner writes is passed on at this pace, per flush: after more at once it rests, and then only the outcome is told. */
+/** Bytes relayed per owner and flush, on average. After a burst the owner skips flushes, and only its latest values are sent. */
 const pacedBytes = 4 * 1024
-/** So many rows learned by comparison are passed on as news; more is one who catches up. */
+/** A comparison's rows are relayed only up to this count. More rows mean that this node is catching up. */
 const newsRowsMax = 64
-/** What the rows of one owner may weigh here, ... */
+/** The size limit for one owner's rows. */
 export const ownerMaxBytes = 16 * 1024 * 1024
-/** ... and how many there may be: however small one is, some 350 bytes go with it. */
+/** The row limit per owner. Even the smallest row takes about 350 bytes of memory. */
 export const ownerMaxRows = 128 * 1024
-/** Past so many nodes that asked for everything and became no readers since, the first of them have to ask again. */
+/** Nodes remembered for requesting a full comparison before they were readers. Beyond this number the oldest must ask again. */
 const knockedMax = 1_024
-/** Past so many owners that only readers hold, the next are heard of later. */
+/** Limit on pending claims, which are owners that only readers hold. Later comparisons find the rest. */
 const claimsMax = 1_024
 
-/** News of one owner. Partners are told each row twice, since chance picks them; readers once, since each is told. */
+/** Push progress for one owner. Rows go to partners twice, because partners are picked at random, and to every reader once. */
 interface Hot {
-  /** Versions of another life mean nothing in this one. */
+  /** The epoch to which the versions below belong. */
   readonly epoch: number
-  /** Up to this version everything was told twice, ... */
+  /** Rows up to this version were pushed twice. */
   readonly from: number
-  /** ... and up to this one once. */
+  /** Rows up to this version were pushed at least once. */
   readonly said: number
-  /** Flushes that pass it over. */
+  /** Flushes to skip before the next push. */
   restsLeft: number
 }
 
@@ -94,33 +105,33 @@ export class Space {
   readonly #holdings: Holdings
   readonly #comparison: Comparison
   readonly #hot = new Map<string, Hot>()
-  /** Owners whose rows weighed too much. */
+  /** The number of owners dropped for exceeding the size limits. */
   overfull = 0
   #partners: readonly string[] = []
   #readers: ReadonlySet<string> = new Set()
-  /** Asked for everything while they were no readers: told at once when they have become some. */
+  /** Nodes that requested a full comparison before they were readers. Each gets a comparison when it becomes a reader. */
   readonly #knocked = new Set<string>()
-  /** To be compared with at once. */
+  /** Nodes to compare with at the next tick. */
   readonly #greeted = new Set<string>()
-  /** Owners of whom something is missing and was asked for, since the last comparison. */
+  /** Owners whose missing rows were requested since the last comparison. */
   readonly #gapsAsked = new Set<string>()
   /** Owners that readers hold and this holder does not, with the latest epoch named. */
   #claims = new Map<string, number>()
-  /** When it was last looked who is refused for long. */
+  /** When refused owners were last checked for expiry. */
   #agedMs = Number.NEGATIVE_INFINITY
-  /** Of the next comparison. */
+  /** When the next comparison is due. */
   #dueMs = Number.NEGATIVE_INFINITY
   /** Something happened since the last tick. */
   #stirred = false
   /** Comparisons since something happened. */
   #calm = 0
-  /** Much came by comparison, or something is missing that was asked for: there may be more. */
+  /** More rows may be missing: a comparison brought many rows, or a requested gap is still open. */
   #isBehind = false
-  /** From when on it may hurry because of that. */
+  /** The earliest time for the next early comparison. */
   #hurriesFromMs = Number.NEGATIVE_INFINITY
-  /** It was behind, and passed on nothing of what came: its readers are compared with once no more does. */
+  /** Rows received while catching up were not relayed, so the readers need a comparison afterwards. */
   #owesReaders = false
-  /** Readers that are to be compared with now, some at each flush. */
+  /** Readers waiting for a comparison. Each flush takes `owedAtOnce` of them. */
   #owed: string[] = []
 
   constructor(options: SpaceOptions) {
@@ -138,7 +149,7 @@ export class Space {
     return this.#holdings.own.summary.epoch
   }
 
-  /** When `tick` will have something to do: in the past when it has now. */
+  /** When `tick` is next due. Lies in the past if there is work now. */
   get wakeAtMs(): number {
     const hasNews = this.#hot.size > 0 && this.#hasListeners
     return hasNews || this.#stirred || this.#greeted.size > 0 || this.#owed.length > 0 ? Number.NEGATIVE_INFINITY : this.#dueMs
@@ -162,12 +173,12 @@ export class Space {
     }
   }
 
-  /** Where this process stands with an owner; hidden ones too. */
+  /** The local version summary of an owner, even a hidden owner. */
   summary(owner: string): Summary | undefined {
     return this.#holdings.get(owner)?.summary
   }
 
-  /** The own rows are those of this life from now on, should it be a later one. */
+  /** Republishes the local rows under `epoch`, if that is higher than the current epoch. */
   outlive(epoch: number): void {
     const { own } = this.#holdings
     if (epoch <= own.summary.epoch) return
@@ -175,7 +186,7 @@ export class Space {
     this.#heat(own, 0)
   }
 
-  /** Writes one of the own rows. */
+  /** Writes a row that this node owns. */
   write(table: string, key: string, value: Uint8Array): void {
     assert(nameForm.test(table) && nameForm.test(key), 'names are short and plain')
     assert(value.length <= rowMaxBytes, 'a row is small')
@@ -185,7 +196,7 @@ export class Space {
     this.#heat(own, max)
   }
 
-  /** Removes one of the own rows. */
+  /** Removes a row that this node owns. */
   remove(table: string, key: string, nowMs: number): void {
     const { own } = this.#holdings
     const { max } = own.summary
@@ -193,7 +204,7 @@ export class Space {
     this.#heat(own, max)
   }
 
-  /** Holders to talk to from now on; a new partner, or one of several, is compared with at once. */
+  /** Sets the holders to gossip with, and compares at once with one of the new partners. */
   partners(nodes: readonly string[]): void {
     const others = nodes.filter((node) => node !== this.#self)
     const added = pick(
@@ -206,23 +217,22 @@ export class Space {
     this.#compareSoon()
   }
 
-  /** Whether this node is a holder to talk to. */
   isPartner(node: string): boolean {
     return this.#partners.includes(node)
   }
 
-  /** Readers that a holder tells what is new from now on. They compare themselves with it; one that did so too early is answered now. */
+  /** Sets the readers to which this holder pushes. A new reader that requested a comparison too early gets it now. */
   readers(nodes: readonly string[]): void {
     for (const node of nodes) if (!this.#readers.has(node) && this.#knocked.delete(node)) this.#greeted.add(node)
     this.#readers = new Set(nodes)
   }
 
-  /** Something that went to this node, or came from it, is missing, or may be: it is compared with as soon as something can be sent to it. */
+  /** Schedules a comparison with a reader or partner, because a message to or from it may have been lost. */
   greet(node: string): void {
     if (this.#readers.has(node) || this.isPartner(node)) this.#greeted.add(node)
   }
 
-  /** Takes another part from now on. Who is no holder passes nothing on any more; an author forgets what others wrote. */
+  /** Changes this node's role. Readers and authors stop relaying, and an author also discards other owners' rows. */
   become(part: Part): void {
     if (part === this.#rights.part) return
     this.#rights.part = part
@@ -235,12 +245,12 @@ export class Space {
     this.#compareSoon()
   }
 
-  /** Owners of whom there is anything, be it an end. */
+  /** All known owners, including owners with no rows left. */
   known(): readonly string[] {
     return this.#holdings.owners()
   }
 
-  /** Owners of whom there are rows, shown or hidden. */
+  /** Owners that have rows, visible or hidden. */
   *holdings(): Generator<string, void> {
     for (const owner of this.#holdings.owners()) if (this.holds(owner)) yield owner
   }
@@ -255,7 +265,7 @@ export class Space {
     return this.#holdings.isHidden(owner)
   }
 
-  /** Owners that readers held since the last call and this holder does not: all who could tell them the end may have been lost. */
+  /** Owners that readers reported since the last call and this holder lacks. Every holder that knew them may have been lost. */
   takeClaims(): ReadonlyMap<string, number> {
     const claims = this.#claims
     this.#claims = new Map()
@@ -263,8 +273,8 @@ export class Space {
   }
 
   /**
-   * A holder was told by higher authority that this owner has nothing here any more: its rows go everywhere, whatever it missed to say.
-   * @param epoch of the life that readers hold, where this holder holds none
+   * Deletes an owner's rows on all nodes, on the caller's authority, even if the owner never deleted them.
+   * @param epoch the epoch that readers hold, for an owner unknown to this holder
    */
   retract(owner: string, epoch?: number): void {
     const held = this.#holdings.get(owner)
@@ -272,7 +282,7 @@ export class Space {
     if (epoch === undefined && (held === undefined || held.isEmpty)) return
     const keyspace = held ?? this.#holdings.open(owner, epoch ?? nothing.epoch)
     if (keyspace.summary.epoch >= never - 1)
-      this.#drop(owner, never) // no life is left above it
+      this.#drop(owner, never) // no higher epoch is left
     else {
       keyspace.retract()
       this.#heat(keyspace, 0)
@@ -302,7 +312,7 @@ export class Space {
     this.#holdings.own.purge(nowMs, tombstoneMs)
     for (const owner of this.#holdings.hiddenFor(hideMs, nowMs)) {
       const epoch = this.summary(owner)?.epoch
-      // Of one that never said anything here there is nothing to refuse.
+      // An owner that never sent rows has no epoch to refuse.
       if (epoch === undefined) this.#holdings.forget(owner)
       else this.#drop(owner, epoch)
     }
@@ -310,7 +320,7 @@ export class Space {
     this.#stirred = false
     if (nowMs - this.#agedMs >= hideMs / 24) {
       this.#agedMs = nowMs
-      // By then nobody holds their rows who could send them again.
+      // After twice `hideMs` no node still holds the rows, so none can resend them.
       this.#holdings.ageRefused(2 * hideMs, nowMs)
     }
     const sends = this.#flush()
@@ -327,7 +337,7 @@ export class Space {
       if (to !== undefined) this.#greeted.add(to)
     }
     for (const reader of this.#owed.splice(0, owedAtOnce)) this.#greeted.add(reader)
-    /** But for an author's, the same for all: it goes through every owner. */
+    /** A fingerprint scans every owner, so compute it once. Only an author's opening depends on the recipient. */
     let opening: GossipMessage | undefined
     for (const to of this.#greeted) {
       if (opening === undefined || this.#rights.part === 'author') opening = this.#comparison.opening(to)
@@ -337,7 +347,7 @@ export class Space {
     return sends
   }
 
-  /** What to answer. A message that speaks of owners its sender may not speak of is heard without them. */
+  /** Handles a message and returns the replies. Ignores the owners that the sender may not report. */
   receive(from: string, message: GossipMessage): Send[] {
     assert(message.scope === this.#scope, 'messages are sorted by scope')
     return this.#answer(from, message).map((answer) => ({ to: from, message: answer }))
@@ -386,7 +396,7 @@ export class Space {
     return this.#partners.length + this.#readers.size > 0
   }
 
-  /** Own news first, so that relaying much never delays it (moby#50193); then others' as far as the budget goes. */
+  /** Pushes local updates first, so that relaying never delays them (moby#50193). Then relays up to `relayBytes`. */
   #flush(): Send[] {
     const own = this.#hot.get(this.#self)
     const relayed = [...this.#hot].filter(([owner]) => owner !== this.#self)
@@ -394,7 +404,7 @@ export class Space {
     const isHolder = this.#rights.part === 'holder'
     const to = isHolder ? shuffle(this.#random, this.#partners).slice(0, this.#timing.fanout) : this.#partners
     const deltas: Delta[] = []
-    /** What is told for the first time. */
+    /** Rows that are pushed for the first time. */
     const firsts: Delta[] = []
     let bytes = 0
     for (const [owner, hot] of own === undefined ? relayed : [[this.#self, own] as const, ...relayed]) {
@@ -419,7 +429,7 @@ export class Space {
     return [...to.flatMap((node) => messages.map((message) => ({ to: node, message }))), ...this.#tellReaders(firsts)]
   }
 
-  /** Each once, since there is nobody to tell it twice; all the same, so that it is encoded once, but not to whom it is no news at all. */
+  /** Pushes the same messages to all readers, so that they are encoded once. Skips a reader that wrote all the rows itself. */
   #tellReaders(deltas: readonly Delta[]): Send[] {
     if (deltas.length === 0) return []
     const messages = deltaMessages(this.#scope, deltas, { push: true })
@@ -432,12 +442,12 @@ export class Space {
     this.#calm = 0
   }
 
-  /** Whether the next comparison need not wait for its turn. */
+  /** Whether the next comparison may run early. */
   #mayHurry(nowMs: number): boolean {
     return this.#isBehind && nowMs >= this.#hurriesFromMs
   }
 
-  /** That comparison is now. */
+  /** Charges an early comparison to the `hurriesMax` allowance. */
   #hurry(nowMs: number): void {
     const periodMs = this.#timing.syncMs * this.#crowd * calmMax
     this.#hurriesFromMs = Math.max(this.#hurriesFromMs, nowMs - hurriesMax * periodMs) + periodMs
@@ -445,7 +455,7 @@ export class Space {
     this.#owesReaders = true
   }
 
-  /** Many readers that each list many owners would cost the holders the square of both. */
+  /** Factor on a reader's comparison interval. Without it the holders' load would grow with readers × owners. */
   get #crowd(): number {
     return this.#holdings.heldCount / ownersPerReaderSync
   }
@@ -459,7 +469,7 @@ export class Space {
 
   #onDeltas(from: string, { deltas, push, more }: Extract<GossipMessage, { type: 'deltas' }>): readonly GossipMessage[] {
     const gaps: string[] = []
-    /** Whose rows are taken here. */
+    /** Owners whose deltas were accepted. */
     const heard: string[] = []
     const news: { readonly keyspace: Keyspace; readonly before: number }[] = []
     let rows = 0
@@ -477,56 +487,58 @@ export class Space {
         continue
       }
       const isCut = push && delta.to < delta.max && keyspace.summary.max < delta.max
-      // While an answer is under way each push would show the same gap, and ask for the same again.
+      // Request a gap only once. Every push shows the same gap until the reply arrives.
       if (applied === 'gap' || isCut) {
         if (this.#gapsAsked.has(delta.owner)) this.#fallBehind()
         else gaps.push(delta.owner)
       }
       if (applied !== 'news') continue
-      // Of many readers each asks once between two comparisons: an owner may write faster than they could all be told.
+      // Readers request only once between comparisons, because an owner may write faster than all readers can be served.
       if (!isCut && this.#rights.part === 'holder') this.#gapsAsked.delete(delta.owner)
       rows += delta.rows.length
       news.push({ keyspace, before: before.epoch === delta.epoch ? before.max : 0 })
     }
-    // Whoever catches up need not tell everybody what everybody else knows.
+    // A node that is catching up does not relay, because the other nodes already have these rows.
     if (!push && rows > newsRowsMax) this.#fallBehind()
     else if (this.#rights.part === 'holder') for (const { keyspace, before } of news) this.#heat(keyspace, before)
     if (news.length > 0) this.#stir()
     for (const owner of gaps) this.#gapsAsked.add(owner)
     const answers = gaps.length === 0 ? [] : [this.#comparison.asking(gaps)]
-    // Where nothing of it is taken, the same would be told again.
+    // If no delta was accepted, asking for more would fetch the same rows again.
     return more === undefined || heard.length === 0 ? answers : [...answers, this.#comparison.askingMore(from, more, heard)]
   }
 
-  /** One who may speak of this owner knows a later life of it: its epoch was lost, and it must begin above that one. */
+  /**
+   * If an authorised peer knows a later epoch or version of this node, the local epoch was lost. Moves above the peer's epoch.
+   */
   #meetOwnPast(from: string, { epoch, max }: Summary): void {
     const { epoch: ownEpoch, max: ownMax } = this.#holdings.own.summary
     if (!this.#rights.mayHearOfSelf(from)) return
-    if (epoch >= claimedEpochMax) return // removed, or nonsense: nothing it says counts any more
+    if (epoch >= claimedEpochMax) return // this node was removed, or the epoch is invalid
     if (epoch < ownEpoch || (epoch === ownEpoch && max <= ownMax)) return
     this.outlive(epoch + 1)
   }
 
   #heat({ owner, summary: { epoch, max } }: Keyspace, before: number): void {
     if (max <= before) return
-    // What is hot already is told up to its last version.
+    // An existing entry already covers the owner's latest version.
     if (!this.#hot.has(owner)) this.#hot.set(owner, { epoch, from: before, said: before, restsLeft: 0 })
     this.#stir()
   }
 
-  /** It compares itself again soon. */
+  /** Schedules an early comparison. */
   #fallBehind(): void {
     this.#isBehind = true
     this.#stir()
   }
 
-  /** What it says may be lost: it compares itself more often for a while. */
+  /** Resets the idle backoff of comparisons, because pushes may be lost. */
   #stir(): void {
     this.#stirred = true
     this.#calm = 0
   }
 
-  /** It writes without end. Nothing more of this life of it is held here, or asked for; what its next one says is heard. */
+  /** Drops an owner that exceeded the size limits, and refuses its rows until its next epoch. */
   #refuse({ owner, summary }: Keyspace): void {
     this.overfull++
     this.#drop(owner, summary.epoch)

@@ -13,7 +13,7 @@ export interface TableRow<T> {
   readonly value: T
 }
 
-/** A row as it was when last told, and as it is now; what happened in between is one change. */
+/** A row's last reported value and its current value. Intermediate changes are merged. */
 export interface TableChange<T> {
   readonly owner: string
   readonly key: string
@@ -24,9 +24,9 @@ export interface TableChange<T> {
 export interface TableWorld {
   readonly space: Space
   nowMs(): number
-  /** The own rows were changed: tell others, and those who watch. */
+  /** Called after a local write, to notify peers and watchers. */
   written(): void
-  /** A row's value did not read; told once for each value. */
+  /** Called once for each value that fails to decode. */
   unread(): void
 }
 
@@ -60,16 +60,16 @@ class Pending {
   }
 }
 
-/** A named table of one scope: everybody's rows, of which only the own ones can be written. */
+/** A named table of one scope. A node reads the rows of all owners and writes only its own. */
 export class Table<T> {
   readonly name: string
   readonly #world: TableWorld
   readonly #reader: Reader<T>
   readonly #pending = new Set<Pending>()
   readonly #observers = new Set<(changed: Pick<RowChange, 'owner' | 'key'>) => void>()
-  /** What each value read as; a value is replaced, never changed. */
+  /** Cache of decoded values. Encoded values are immutable. */
   readonly #known = new WeakMap<Uint8Array, T>()
-  /** Values that did not read: of another version, or nonsense. Their rows are not shown. */
+  /** Values that are malformed or from another version. Their rows are not shown. */
   readonly #unreadable = new WeakSet<Uint8Array>()
 
   /** Made by `Gossip.table`. */
@@ -79,13 +79,13 @@ export class Table<T> {
     this.#reader = reader
   }
 
-  /** Writes an own row; an equal value is no write. */
+  /** Writes a row that this node owns. Writing an unchanged value does nothing. */
   set(key: string, value: T): void {
     this.#world.space.write(this.name, key, encode(value))
     this.#world.written()
   }
 
-  /** Removes an own row. */
+  /** Removes a row that this node owns. */
   delete(key: string): void {
     this.#world.space.remove(this.name, key, this.#world.nowMs())
     this.#world.written()
@@ -104,8 +104,8 @@ export class Table<T> {
   }
 
   /**
-   * What changes from now on, gathered while the reader is busy. Level-triggered: each change names what the row was when this
-   * reader last heard of it and what it is now. Ends with the signal.
+   * Yields batches of changes until the signal aborts. Changes to a row are merged while the consumer is busy, so each holds the
+   * value last yielded and the current value.
    */
   async *watch(signal: AbortSignal): AsyncGenerator<readonly TableChange<T>[], void> {
     const pending = new Pending()
@@ -124,7 +124,7 @@ export class Table<T> {
     }
   }
 
-  /** Calls back with the row that may be another than before, in the turn it happens; returns how to stop that. */
+  /** Calls back synchronously whenever a row may have changed. Returns a function that unsubscribes. */
   observe(changed: (row: Pick<RowChange, 'owner' | 'key'>) => void): () => void {
     this.#observers.add(changed)
     return () => this.#observers.delete(changed)

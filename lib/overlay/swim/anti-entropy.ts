@@ -8,71 +8,71 @@ import { briefBytes, headerBytes } from './record-bytes.js'
 import type { Local } from './shared-state.js'
 import { SyncBudget } from './sync-budget.js'
 
-/** A difference that news under way will mend by itself is left alone for so long. */
+/** Delay before acting on a digest mismatch, which updates in flight may repair. */
 const settleMs = 300
-/** At least so long, and at most twice as long, while news trickles in that may or may not bring what is missing. */
+/** While updates keep arriving, a sync is postponed for one to two times this duration. */
 const patienceMs = 2000
-/** An answer that takes longer was lost. */
+/** A reply that takes longer counts as lost. */
 const answerMs = 150
-/** Between two synchronisations we ask for; between two in a row while there is much to learn. */
+/** Minimum intervals between sync requests: normally, and while catching up. */
 const pauseMs = 1000
 const hotPauseMs = 250
-/** Changes in one answer from which on there is much to learn, and news after which some is missing somewhere. */
+/** This many changes make a burst, after which more records are probably missing. */
 const many = 8
-/** Much news has gone round when none came for so long. */
+/** A burst of updates is over after this much silence. */
 const quietMs = 70
-/** ... and so often somebody is asked after it, at once and per second. */
+/** Rate limit for sync rounds after a burst of updates. */
 const [roundsMax, roundsPerSecond] = [6, 1]
-/** ... so many together, since one may lack the same. */
+/** Members asked per round. A single member may lack the same records as we do. */
 const askedAtOnce = 2
 /** Records one pull brings; the next synchronisation brings more. */
 const pullMax = 4096
 const idsPerPull = 128
-/** Members remembered as asked for. */
+/** Limit on the entries of `#pulledMs`. */
 const pulledMax = 4096
-/** What everybody may have at any time: about as much as fits into a packet. */
+/** Replies of up to this many records, about one packet, are always sent. */
 const smallAnswer = 8
-/** Members remembered as asked where we differ, how long, and answers of all they hold that one may owe us. */
+/** Limits on open sync requests: members tracked, time to reply, and full-table replies accepted per member. */
 const [askedMax, owedMs, owedMax] = [32, 10_000, 4]
-/** How long after news went round those are reminded of it who show that it missed them. */
+/** How long finished rumours are resent to members whose digest differs. */
 const remindMs = 60_000
 
 /**
- * Anti-entropy. Every ping carries a digest of the table, so a difference is noticed within a round; then: my buckets → your
- * briefs where we differ → each fetches what the other has newer. Needs no rumour to have arrived.
+ * Anti-entropy, independent of rumours. Every ping carries a digest of the member table, so a difference shows within a round.
+ * One side sends bucket hashes, the other replies with briefs of the differing buckets, and the newer records are exchanged.
  */
 export class Sync {
   readonly #local: Local
   readonly #settleOpposite: (verdict: Brief) => boolean
   #askedMs = Number.NEGATIVE_INFINITY
   #isWaiting = false
-  /** Until when a difference is left to news that comes in; undefined while there is none. */
+  /** Until when incoming updates may postpone a sync. Undefined while the digests match. */
   #patientUntilMs: number | undefined
   #isHot = false
-  /** News that came in a row, and when the last of it did. */
+  /** The size of the current burst of updates, and the time of its last update. */
   #newsCount = 0
   #newsMs = 0
   #isAwaitingQuiet = false
   readonly #rounds = new Allowance(roundsMax, roundsPerSecond)
   #changes = 0
-  /** When a member was last asked for, by whoever was seen to know more of it. */
+  /** When each member's record was last pulled, from any peer. */
   readonly #pulledMs = new Map<NodeId, number>()
   readonly #answers = new SyncBudget()
-  /** Whom we asked where we differ lately, and how many times all it holds it may still tell. Oldest first. */
+  /** Members recently sent a sync request, oldest first. `owed` is how many full tables of briefs each may still send. */
   readonly #asked = new Map<NodeId, { atMs: number; owed: number }>()
 
-  /** @param settleOpposite what to do where one table says dead and the other alive; false: tell it like all else. */
+  /** @param settleOpposite handles a member that is dead in one table and alive in the other. Returns false to sync as usual. */
   constructor(local: Local, settleOpposite: (verdict: Brief) => boolean) {
     this.#local = local
     this.#settleOpposite = settleOpposite
   }
 
-  /** Questions that were left for later because too much was asked. */
+  /** Requests left unanswered because the budget was exhausted. */
   get leftOpen(): number {
     return this.#answers.leftOpen
   }
 
-  /** Whoever pings or answers says how its table sums up. */
+  /** Compares the digest from a ping or ack with the local digest. */
   compare(from: NodeId, digest: number): void {
     const { nowMs, table } = this.#local
     if (digest === table.digest) {
@@ -85,7 +85,7 @@ export class Sync {
     if (!this.#isWaiting && nowMs - this.#askedMs >= pauseMs) this.#settle(from, table.digest)
   }
 
-  /** Whom the last news missed by chance need not ask for it. While there is other news, it comes with that or on request. */
+  /** Resends recently finished rumours, which saves a sync if the member missed them. Skipped while other rumours are active. */
   #remind(from: NodeId): void {
     const { rumours, table, nowMs } = this.#local
     if (rumours.size > 0 || nowMs - rumours.toldMs > remindMs || !this.#answers.hasPlenty(nowMs)) return
@@ -96,17 +96,17 @@ export class Sync {
     if (records.length > 0) this.#answers.spendLittle(this.#local.sendAll(from, { type: 'gossip' }, records))
   }
 
-  /** What is under way may mend a difference by itself; a table that has not changed meanwhile does not know that there is news. */
+  /** Waits for updates in flight, then syncs if the table has not changed or `#patientUntilMs` has passed. */
   #settle(from: NodeId, digest: number): void {
     this.#isWaiting = true
     this.#local.after(settleMs, () => {
       this.#isWaiting = false
       const { nowMs, table } = this.#local
-      // After a restart of thousands each lacks another few, and rumours of what it knows would trickle on for a minute.
+      // The wait is bounded: after thousands of members restart, rumours trickle in for a minute without filling the gaps.
       if (table.digest !== digest && nowMs < (this.#patientUntilMs ?? Number.POSITIVE_INFINITY)) return
       this.#patientUntilMs = undefined
       this.ask(from)
-      // Datagrams may be lost on each of four ways: a neighbour most likely knows it too, and its link loses nothing.
+      // Any of a sync's four datagrams may be lost. Fall back to a neighbour, whose link is reliable.
       if (!this.#local.links.has(from)) this.#askNeighbour(digest)
     })
   }
@@ -119,7 +119,7 @@ export class Sync {
     })
   }
 
-  /** Asks one member where we differ; it learns of us on the way. */
+  /** Sends a sync request, with our own record attached. */
   ask(to: NodeId): void {
     const { table, self, nowMs } = this.#local
     this.#askedMs = nowMs
@@ -141,18 +141,18 @@ export class Sync {
     this.#sendBriefs(from, count, shelves)
   }
 
-  /** What they hold where we differ: fetch what is newer there, give what is newer here. */
+  /** Handles the peer's briefs of the differing buckets: pulls its newer records and sends ours. */
   onBriefs(from: NodeId, count: number, buckets: readonly number[], briefs: readonly (Brief | MemberRecord)[]): void {
     if (!isBucketing(count, finestCount) || !this.#takesFrom(from, buckets.length / count)) return
     const { table } = this.#local
     const [wanted, given]: [NodeId[], MemberRecord[]] = [[], []]
     let known = 0
     let byId: ReadonlyMap<NodeId, Brief | MemberRecord> | undefined
-    // Each record is looked up once: of thousands that is most of what a synchronisation costs. Most stand where they stand in the other table.
+    // Lookups dominate the cost of a large sync. Try the same position first, since both tables mostly have the same order.
     for (const [at, record] of table.inBuckets(buckets, count).entries()) {
       let told = briefs[at]
       if (told === record) {
-        known++ // so many members of one process agree: nothing of it needs to be read
+        known++ // members in one process share record objects
         continue
       }
       if (told?.id !== record.id) {
@@ -169,7 +169,7 @@ export class Sync {
       if (isNewer(brief, brief.profileVersion, record, ourVersion) && !this.#leavesToAccused(brief, record)) wanted.push(brief.id)
       if (isNewer(record, ourVersion, brief, brief.profileVersion) && !this.#leavesToAccused(record, brief)) given.push(record)
     }
-    // Who is gone is told to those who hold it to be here; for others it would come back each time one of them forgot it.
+    // Do not pull unknown members that are dead or have left. Their tombstones would return each time they expired.
     if (known < briefs.length)
       for (const brief of briefs) if (isHere(brief) && table.get(brief.id) === undefined) wanted.push(brief.id)
     const asked = wanted.slice(0, pullMax)
@@ -177,7 +177,7 @@ export class Sync {
     this.#share(from, given.slice(0, pullMax))
   }
 
-  /** Nobody makes us look through the table who was not asked to, nor more often. */
+  /** Accepts only as many briefs as we requested, so that a peer cannot force table scans. */
   #takesFrom(from: NodeId, share: number): boolean {
     const asked = this.#asked.get(from)
     if (asked === undefined || this.#owedBy(from) < share) return false
@@ -190,12 +190,12 @@ export class Sync {
     return asked === undefined || this.#local.nowMs - asked.atMs > owedMs ? 0 : asked.owed
   }
 
-  /** One says dead, the other alive: while halves meet, who that is about is asked instead. */
+  /** While a partition heals, a dead-or-alive conflict is settled by probing the member concerned. */
   #leavesToAccused(verdict: Brief, other: Brief): boolean {
     return verdict.state === 'dead' && other.state === 'alive' && verdict.epoch === other.epoch && this.#settleOpposite(verdict)
   }
 
-  /** Asks for what is missed on these members, unless that was asked a moment ago: the answer is on its way past all that shows it missing. */
+  /** Pulls these members' records, except those requested within `answerMs`, whose reply is probably in flight. */
   pullMissed(from: NodeId, ids: readonly NodeId[]): void {
     const { nowMs } = this.#local
     const wanted = ids.filter((id) => nowMs - (this.#pulledMs.get(id) ?? Number.NEGATIVE_INFINITY) >= answerMs)
@@ -214,7 +214,7 @@ export class Sync {
 
   onPull(from: NodeId, ids: readonly NodeId[]): void {
     const records: MemberRecord[] = []
-    // Each once, whatever was asked for: an answer costs some ten times what its question does.
+    // Ignore duplicate ids, because a reply is about ten times the size of its request.
     for (const id of new Set(ids)) {
       const held = this.#local.table.get(id)
       if (held !== undefined) records.push(held)
@@ -223,7 +223,7 @@ export class Sync {
     this.#share(from, records)
   }
 
-  /** What came of an answer; much of it means that there is more to learn elsewhere too. */
+  /** Counts the changes that a reply brought. Many changes trigger a further sync with a random member. */
   learned(changes: number): void {
     this.#changes += changes
     if (this.#isHot || this.#changes < many) return
@@ -232,8 +232,8 @@ export class Sync {
   }
 
   /**
-   * News came in. Of much at once, chance leaves something out here and there, which the next ping would show within a second: so once it
-   * has ceased some are asked, and others until nothing new comes of it.
+   * Counts incoming updates. Random gossip loses part of a burst, and the next ping would take up to a second to show that. After
+   * a burst, this member therefore syncs with others until its table stops changing.
    */
   heard(news: number): void {
     if (news === 0 || this.#isAwaitingQuiet) return
@@ -246,7 +246,7 @@ export class Sync {
     this.#awaitQuiet()
   }
 
-  /** @param asked what our table amounted to when some were asked last */
+  /** @param asked the table's digest at the previous round of sync requests */
   #awaitQuiet(asked?: number): void {
     const { digest } = this.#local.table
     this.#local.after(quietMs, () => {
@@ -282,7 +282,7 @@ export class Sync {
   #sendBriefs(to: NodeId, count: number, shelves: ReadonlyMap<number, readonly MemberRecord[]>): void {
     const roomMax = this.#local.options.packetBytesMax - headerBytes - 6
     let [buckets, briefs, room]: [number[], MemberRecord[], number] = [[], [], roomMax]
-    // A newcomer is asked who it is.
+    // A newcomer knows only itself and the requester, and attaches its own record as an introduction.
     const records = this.#local.table.size === 2 ? [this.#local.self] : []
     const flush = (): void => {
       if (buckets.length > 0) this.#local.send(to, { type: 'briefs', count, buckets, briefs }, { lane: this.#lane(to), records })
@@ -290,7 +290,7 @@ export class Sync {
     }
     const tooLong = new Map<number, readonly MemberRecord[]>()
     for (const [bucket, held] of shelves) {
-      // A bucket goes whole, so that what is missing in it is known to be missing.
+      // Never split a bucket across packets: the receiver infers missing records from a complete bucket.
       const sizeBytes = 2 + held.length * briefBytes
       if (sizeBytes > roomMax && count < finestCount) {
         tooLong.set(bucket, held)
@@ -304,7 +304,7 @@ export class Sync {
     }
     flush()
     if (tooLong.size === 0) return
-    // Told as those of a table in more parts, which come together into this one; some of them may be too long once more.
+    // Subdivide the buckets that exceed a packet. The recursion handles parts that are still too large.
     const longest = 2 + Math.max(...[...tooLong.values()].map(({ length }) => length)) * briefBytes
     const finer = Math.min(finestCount, count * 2 ** Math.ceil(Math.log2((2 * longest) / roomMax)))
     const parts = new Map<number, MemberRecord[]>()
@@ -315,16 +315,16 @@ export class Sync {
     this.#sendBriefs(to, finer, parts)
   }
 
-  /** Much at once goes over a link where there is one. */
+  /** Sync traffic is bulky, so it prefers a link. */
   #lane(to: NodeId): 'link' | 'datagram' {
     return this.#local.links.has(to) ? 'link' : 'datagram'
   }
 }
 
-/** True when `one` would change who holds `other`; beside each the version of the profile that is held with it. */
+/** Whether `one` would update a table that holds `other`. Each version is that of the profile held with the record. */
 function isNewer(one: Word, oneVersion: number, other: Word, otherVersion: number): boolean {
   if (one.epoch !== other.epoch) return one.epoch > other.epoch
-  // A suspicion is no news here: it ends by itself, and digests do not count it.
+  // Suspicions are not synced: they expire on their own, and digests ignore them.
   const isSuspicion = one.state === 'suspect' && one.incarnation === other.incarnation
   return (compareRecords(one, other) > 0 && !isSuspicion) || oneVersion > otherVersion
 }

@@ -2,8 +2,8 @@
 const scoreMax = 8
 
 /**
- * Am I the slow one? 0 is healthy; every sign that our own probes cannot be trusted raises the score, every probe that
- * succeeds lowers it, and all waiting is multiplied by one more than it.
+ * The local health score, where 0 is healthy. Signs that our own probes are unreliable raise the score, and successful probes
+ * lower it. Timeouts are multiplied by score + 1.
  * @see Lifeguard (arXiv 1707.00788) §IV-A
  */
 export class Awareness {
@@ -21,7 +21,7 @@ export class Awareness {
     return durationMs * (this.#score + 1)
   }
 
-  /** What anybody may make of it, however slow. */
+  /** The duration as scaled by the worst score. */
   longest(durationMs: number): number {
     return durationMs * (scoreMax + 1)
   }

@@ -9,7 +9,7 @@ const half = 6
 const base = 36
 const halfMax = base ** half
 
-/** Writes numbers and ids behind one another; its size is known beforehand. */
+/** Writes numbers and ids sequentially into a buffer of known size. */
 export class ByteWriter {
   readonly bytes: Uint8Array
   readonly #view: DataView
@@ -57,7 +57,7 @@ export class ByteWriter {
   }
 }
 
-/** Reads what a stranger may have written: every read is checked against what is left. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+/** Reads untrusted bytes, with a bounds check on every read. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export class ByteReader {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -101,7 +101,7 @@ export class ByteReader {
     return `${textOf(this.u32(path), path)}${textOf(this.u32(path), path)}` as NodeId
   }
 
-  /** A count of things of at least `leastBytes` each: never more than can follow. */
+  /** Reads an item count, and rejects it if that many items of `leastBytes` cannot fit the remaining bytes. */
   count(leastBytes: number, path: string): number {
     const count = this.u16(path)
     if (count * leastBytes <= this.left) return count

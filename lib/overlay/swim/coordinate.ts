@@ -2,11 +2,11 @@ import type { Random } from '../../base/random.js'
 
 export const dimensions = 8
 
-/** Where a member stands in a space whose distances are round trips; `height` is its own way to the network. Milliseconds. */
+/** A Vivaldi coordinate, in milliseconds. Distances estimate round-trip times, and the height models the access link. */
 export interface Coordinate {
   readonly position: readonly number[]
   readonly heightMs: number
-  /** Confidence: near 0 when sure, 1.5 when it knows nothing. */
+  /** The error estimate: 1.5 at first, near 0 once converged. */
   readonly error: number
 }
 
@@ -16,7 +16,7 @@ export const origin: Coordinate = Object.freeze({
   error: 1.5,
 })
 
-/** Nobody is farther from anybody, along any axis, in milliseconds; and what is read from others stays far from where numbers end. */
+/** Bound on each axis, in milliseconds. Keeps coordinates received from peers from overflowing. */
 export const coordinateMaxMs = 600_000
 
 const errorMax = 1.5
@@ -29,7 +29,7 @@ export function roundTripMs(one: Coordinate, other: Coordinate): number {
   return distance(one.position, other.position) + one.heightMs + other.heightMs
 }
 
-/** Where we stand after one round trip to a member that stands at `other`. */
+/** Our new coordinate after measuring a round trip to a member at `other`. */
 export function moved(own: Coordinate, other: Coordinate, measuredMs: number, random: Random): Coordinate {
   const rttMs = Math.max(0.01, measuredMs)
   const expectedMs = roundTripMs(own, other)

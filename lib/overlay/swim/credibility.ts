@@ -1,20 +1,20 @@
 import type { NodeId } from '../../base/ids.js'
 
-/** Members one accuser may be wrong about within `windowMs` before it is not listened to. */
+/** An accuser that wrongly accuses this many members within `windowMs` is ignored. */
 const wrongMax = 5
 const windowMs = 60_000
 const accusersMax = 1024
 
 interface AccuserRecord {
-  /** Whom it accused wrongly, and when. */
+  /** The members wrongly accused, with the time of each refutation. */
   readonly wrong: Map<NodeId, number>
   ignoredUntilMs: number
 }
 
 /**
- * Who accuses the living. A member whose own network is half broken accuses everybody it fails to hear; after a few who
- * objected its word counts for nothing until it has been quiet for a while.
- * @see consul#5928: one such member set the whole group in motion
+ * Tracks false accusations. A member with a faulty network accuses every member that it cannot reach. After several refutations
+ * its accusations are ignored until it has been quiet for a while.
+ * @see consul#5928, where one such member destabilised the whole group
  */
 export class Credibility {
   readonly #standings = new Map<NodeId, AccuserRecord>()
@@ -23,10 +23,10 @@ export class Credibility {
     return (this.#standings.get(accuser)?.ignoredUntilMs ?? 0) > nowMs
   }
 
-  /** `subject` lives: the accuser had heard nothing of it. */
+  /** Records that `subject` refuted an accusation of silence. */
   refuted(accuser: NodeId, subject: NodeId, nowMs: number): void {
     const standing = this.#standings.get(accuser) ?? { wrong: new Map<NodeId, number>(), ignoredUntilMs: 0 }
-    // Oldest first: what is past the window is forgotten without a look at all the rest.
+    // Entries are oldest first, so expiry can stop at the first recent entry.
     for (const [id, atMs] of standing.wrong) {
       if (nowMs - atMs <= windowMs) break
       standing.wrong.delete(id)

@@ -2,21 +2,21 @@ import type { NodeId } from '../../base/ids.js'
 
 /** A penalty halves in this time. */
 const halfLifeMs = 60_000
-/** From here on a member counts as degraded… */
+/** A member counts as degraded once its penalty reaches this value. */
 const suppressAt = 5
-/** …until its penalty has come down to this. */
+/** A degraded member recovers when its penalty decays to this value. */
 const reuseAt = 2
 const membersMax = 4096
 
 /**
- * Members that come and go. Each failure and each pause adds one to a penalty that halves every minute; a member over the
- * limit counts as degraded although it is alive, so that nobody builds on it.
+ * Flap damping. Each failure or pause adds one to a penalty that halves every minute. A live member over the limit counts as
+ * degraded, so that it gets no new work.
  * @see ringpop's damping, after BGP route flap damping (RFC 2439)
  */
 export class Damper {
   /**
-   * Each penalty as the one number that does not change while it fades: log2 of what it would have been at time 0. Where half of a group is
-   * cut off there are thousands.
+   * Each penalty is stored as log2 of its value at time 0, which decay does not change. One number per member saves memory when a
+   * partition penalises thousands.
    */
   readonly #penalties = new Map<NodeId, number>()
   readonly #damped = new Set<NodeId>()
@@ -32,7 +32,7 @@ export class Damper {
     return this.#damped.has(id) && this.#penaltyOf(id, nowMs) > reuseAt
   }
 
-  /** Forgets what has faded; returns who is damped no longer. */
+  /** Drops decayed penalties and returns the members that are no longer damped. */
   prune(nowMs: number): NodeId[] {
     for (const id of this.#penalties.keys()) if (this.#penaltyOf(id, nowMs) < 0.1) this.#penalties.delete(id)
     const released = [...this.#damped].filter((id) => this.#penaltyOf(id, nowMs) <= reuseAt)

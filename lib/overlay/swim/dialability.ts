@@ -3,28 +3,27 @@ import { addressOf } from './member.js'
 import type { Local } from './shared-state.js'
 
 /**
- * Which members can be dialled, as far as this one found out: only of such a one does a refusal say that its process is gone. A peer
- * that can only dial out (address translation, a firewall) refuses everybody all its life. So whoever has a link to a member tries
- * its address once while both live.
+ * Tracks which members accept connections. Only for those members does a refused connection indicate a dead process. A peer
+ * behind NAT or a firewall may always refuse, so each linked member's address is tested once while the link is up.
  */
 export class Dialability {
   readonly #local: Local
-  /** The address at which a member took a connection. */
+  /** The address at which each member accepted a connection. */
   readonly #takes = new Map<NodeId, string>()
-  /** The address that was tried while its link stood. */
+  /** The address tested during each member's current link. */
   readonly #tried = new Map<NodeId, string>()
 
   constructor(local: Local) {
     this.#local = local
   }
 
-  /** True when its address took a connection, and nothing since says that others answer there. */
+  /** Whether the member's current address is known to accept connections. */
   isDialable(id: NodeId): boolean {
     const address = this.#takes.get(id)
     return address !== undefined && address === this.#addressOf(id)
   }
 
-  /** Its link stands: finds out whether it could be dialled, once for each link and address. */
+  /** Tests whether a linked member can be dialled, once per link and address. */
   look(id: NodeId): void {
     const { links, table } = this.#local
     const member = links.has(id) ? table.get(id) : undefined
@@ -35,7 +34,7 @@ export class Dialability {
     this.#local.triage(member)
   }
 
-  /** Something took a connection there. A seed does so before it is known what it calls its address. */
+  /** Records an accepted connection. A seed accepts before its advertised address is known. */
   accepted(id: NodeId, address = this.#addressOf(id)): void {
     if (address !== undefined) this.#takes.set(id, address)
   }
@@ -44,7 +43,7 @@ export class Dialability {
     this.#tried.delete(id)
   }
 
-  /** It lives, and refused us all the same: somebody else answers there, for now. */
+  /** The member is alive although our connection was refused, so its address does not currently lead to it. */
   refuted(id: NodeId): void {
     this.#takes.delete(id)
   }

@@ -4,20 +4,20 @@ import type { Pace } from './rumours.js'
 import type { Local } from './shared-state.js'
 import type { Timer } from './timers.js'
 
-/** News waits so long, so that what arrives together leaves together. */
+/** Updates wait this long so that they can be batched. */
 const gatherMs = 5
-/** As long as there are no more rumours than these, a new one does not wait for the round of those before it. */
+/** With at most this many urgent rumours, a new rumour triggers an early round. */
 const fewRumours = 8
-/** Rounds ahead of their time, at once and per second: news without end must not become packets without end. */
+/** Rate limit for early rounds, so that constant updates cannot flood the network. */
 const [hasteMax, hastePerSecond] = [8, 5]
-/** Rounds that carry only calm news are so many times as far apart: a group that forms would spend more on them than on all else. */
+/** Interval multiplier for rounds with only calm rumours, which would otherwise dominate the traffic of a forming group. */
 const calmFactor = 5
 
-/** When rumours go out, and to whom: a first wave that reaches everybody at once, then a few rounds to a few at random for whom it missed. */
+/** Schedules rumours and picks recipients. A first wave reaches all members, and a few random rounds cover packet loss. */
 export class GossipRounds {
   readonly #local: Local
   #next: Timer | undefined
-  /** Something is to be passed on that was not when the last round went out. */
+  /** A rumour was added since the last round. */
   #hasNews = false
   readonly #haste = new Allowance(hasteMax, hastePerSecond)
 
@@ -25,9 +25,10 @@ export class GossipRounds {
     this.#local = local
   }
 
-  /** There is a new rumour. */
+  /** Schedules a round for a new rumour. */
   hasten(pace: Pace): void {
-    // Everybody is told of newcomers by whom they came to, and comes to a verdict by himself; word of both also rides on pings, for who missed it.
+    // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach verdicts themselves, and pings carry
+    // both.
     if (pace === 'calm' && this.#local.introductions.reachAll) return
     this.#hasNews = true
     if (this.#next !== undefined && (pace === 'calm' || !this.#mayHurry(this.#next))) return
@@ -37,7 +38,7 @@ export class GossipRounds {
 
   #mayHurry({ dueMs }: Timer): boolean {
     const { nowMs, rumours, options } = this.#local
-    // Until now there was no hurry.
+    // The pending round was scheduled at the calm pace.
     if (dueMs > nowMs + options.gossipIntervalMs) return true
     if (dueMs <= nowMs + gatherMs || rumours.pressing > fewRumours) return false
     return this.#haste.take(nowMs)
@@ -47,7 +48,7 @@ export class GossipRounds {
     const { rumours, options, introductions } = this.#local
     this.#next = undefined
     const audience = this.#audience()
-    // With nobody to tell, rumours would wait for ever (serf#78); whoever comes asks for everything anyway.
+    // Without recipients, rumours would stay queued forever (serf#78). A member that joins later does a full sync anyway.
     if (audience.length === 0) rumours.clear()
     for (const { id } of audience) if (rumours.size > 0) this.#local.send(id, { type: 'gossip' })
     const isCalm = rumours.pressing === 0
@@ -56,8 +57,8 @@ export class GossipRounds {
   }
 
   /**
-   * Chance alone leaves one in twenty without news until the next round, and of those one in twenty until the one after. So what is told
-   * for the first time also goes to the next on the ring: while no packet is lost the first wave reaches everyone.
+   * Picks a round's recipients. Random choice misses one member in twenty per round, so a new rumour also goes to the ring
+   * successor. Without packet loss the first wave then reaches every member.
    */
   #audience(): MemberRecord[] {
     const { table, id, options } = this.#local

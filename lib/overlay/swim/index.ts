@@ -1,5 +1,5 @@
 /**
- * overlay/swim: who is in, who is suspect, who is gone. The core decides; the runner carries out against clock and lanes.
+ * overlay/swim: membership and failure detection. The core decides, and the runner handles the clock and the network.
  *
  * May import: base, wire, overlay/transport. Must never know: services, raft, what a member's meta means.
  * Source: Das et al., SWIM (DSN 2002); Dadgar et al., Lifeguard (arXiv 1707.00788); Dabek et al., Vivaldi (SIGCOMM 2004).

@@ -2,23 +2,23 @@ import type { NodeId } from '../../base/ids.js'
 import { isAlive, type MemberRecord } from './member.js'
 import type { Local } from './shared-state.js'
 
-/** Members that one can tell by itself. In a larger group word of newcomers goes round as other news does. */
+/** The largest group that one member notifies directly. Larger groups learn of newcomers through rumours. */
 const tellableMax = 128
-/** Who comes within this long is introduced together. */
+/** Members that join within this interval are introduced together. */
 const betweenMs = 1000
-/** The first of them waits for what it says to be read to the end. */
+/** Minimum delay, which lets the first newcomer's messages be processed completely. */
 const gatherMs = 5
 
 /**
- * Whoever comes in through us is introduced to everybody by us. While a group forms, most of what it spends is spent on waking its members,
- * not on what they are told: a packet a second for all who came wakes them a third as often as rumours, and leaves nobody out.
+ * Announces members that join through this node directly to all members. Wake-ups dominate the cost of forming a group. One
+ * batched packet a second wakes members a third as often as rumours do, and misses no member.
  */
 export class Introductions {
   readonly #local: Local
-  /** They made a link to us, and have not said yet who they are. */
+  /** Peers that dialled us and have not sent their record yet. */
   readonly #guests = new Set<NodeId>()
   #newcomers: MemberRecord[] = []
-  /** Who came in through others meanwhile, perhaps before those had heard of our newcomers. */
+  /** Members that joined meanwhile through other nodes, which may not have known our newcomers yet. */
   #others: MemberRecord[] = []
   #toldMs = Number.NEGATIVE_INFINITY
 
@@ -26,12 +26,12 @@ export class Introductions {
     this.#local = local
   }
 
-  /** True while everybody hears of newcomers from whom they came to: then nobody else need make a round for them. */
+  /** True while the group is small enough for direct introductions, so that newcomers need no gossip rounds. */
   get reachAll(): boolean {
     return this.#local.table.hereCount <= tellableMax
   }
 
-  /** Somebody we never heard of made a link to us. */
+  /** An unknown peer opened a link to us. */
   came(peer: NodeId): void {
     this.#guests.add(peer)
   }
@@ -41,7 +41,7 @@ export class Introductions {
     this.#guests.delete(peer)
   }
 
-  /** Takes note of who is new to us; true when it is ours to tell of it. */
+  /** Records a new member. Returns true if this node will introduce it. */
   take(newcomer: MemberRecord, from: NodeId): boolean {
     const isOurs = newcomer.id === from && this.#guests.delete(from) && this.reachAll
     if (isOurs) {

@@ -5,21 +5,21 @@ import { hashRecord, isDead, isHere, type MemberRecord } from './member.js'
 
 /** Parts of the digest: a difference in one record shows in one of them. */
 export const bucketCount = 256
-/** The most parts a table is told in, where buckets of a large group do not fit into packets. Whose ids share so much of their hash still do not. */
+/** The finest subdivision for buckets that exceed a packet. Ids that share all 15 hash bits can still overflow a packet. */
 export const finestCount = 2 ** 15
 
-/** Slots to a page: one change copies one page, and everybody's list of pages stays short. */
+/** Log2 of the slots per page. A change copies one page: larger pages cost more to copy, smaller pages lengthen the page list. */
 const pageBits = 6
 const pageMask = (1 << pageBits) - 1
 
 type Page = (MemberRecord | undefined)[]
 
-/** Members as they were known at one moment; never changes, so that many tables may stand on one. */
+/** An immutable snapshot of the members, which many tables can share. */
 export class Roster {
   static readonly empty = new Roster([])
   /** Sorted by id. */
   readonly records: readonly MemberRecord[]
-  /** By slot: those of a bucket stand together, so that reading one touches little memory. */
+  /** Records by slot. A bucket's records are adjacent, for memory locality. */
   readonly pages: readonly (readonly MemberRecord[])[]
   /** Slots in the order of ids. */
   readonly ring: Uint32Array
@@ -29,7 +29,7 @@ export class Roster {
   readonly digest: number
   readonly hereCount: number
   readonly deadCount: number
-  /** The dead and the left. */
+  /** Members that are dead or have left. */
   readonly gone: readonly MemberRecord[]
   readonly #slots: ReadonlyMap<NodeId, number>
 
@@ -79,15 +79,16 @@ export class Roster {
 }
 
 /**
- * Who is in, as one member sees it: a roster, what changed since, and who came since. Places number them for random choice: those of the
- * roster by its ring, the order of ids (ids are random, so neighbours on it have nothing else in common), then who came since.
+ * One member's view of the group: a roster plus later changes and additions. A place is an index for random selection, with
+ * roster members in ring order first and additions after them. The ring is sorted by id. Ids are random, so ring neighbours are
+ * unrelated.
  */
 export class MemberTable {
   readonly #roster: Roster
-  /** Records by slot, those of the roster first; a page is the roster's own until something on it changes. */
+  /** Records by slot, roster members first. Pages are shared with the roster and copied on write. */
   readonly #pages: (readonly (MemberRecord | undefined)[])[]
   readonly #addedSlots = new Map<NodeId, number>()
-  /** Those that came since, sorted by id. */
+  /** Members added after the roster was built, sorted by id. */
   readonly #addedRing: NodeId[] = []
   readonly #addedShelves = new Map<number, Set<NodeId>>()
   readonly #free: number[] = []
@@ -109,7 +110,7 @@ export class MemberTable {
     this.#deadCount = roster.deadCount
   }
 
-  /** Places, some of them empty. */
+  /** The number of places, including empty places. */
   get places(): number {
     return this.#slotCount
   }
@@ -132,7 +133,7 @@ export class MemberTable {
     return this.#buckets
   }
 
-  /** Equal on two tables that hold the same of those who are here: 32 bits of all their records together. */
+  /** A 32-bit hash of the records of all alive and suspect members. */
   get digest(): number {
     return this.#digest
   }
@@ -143,7 +144,7 @@ export class MemberTable {
   }
 
   at(place: number): MemberRecord | undefined {
-    // Who came since has the same number for both.
+    // For members added after the roster, place and slot are equal.
     return this.#in(this.#roster.ring[place] ?? place)
   }
 
@@ -193,22 +194,22 @@ export class MemberTable {
     return undefined
   }
 
-  /** The next `count` members on the ring after `id` that are here, or of which more is asked. */
+  /** The next `count` members after `id` on the ring that satisfy `passes`. */
   successors(id: NodeId, count: number, passes = isHere): MemberRecord[] {
     return this.#neighbours({ id, count, passes, step: 1 })
   }
 
-  /** The `count` members on the ring before `id` that are here, or of which more is asked. */
+  /** The nearest `count` members before `id` on the ring that satisfy `passes`. */
   predecessors(id: NodeId, count: number, passes = isHere): MemberRecord[] {
     return this.#neighbours({ id, count, passes, step: -1 })
   }
 
-  /** What stands in one bucket of a digest of `count` buckets. */
+  /** The records in one of `count` buckets. */
   inBucket(bucket: number, count: number): MemberRecord[] {
     return this.#inEach([bucket], count)
   }
 
-  /** What stands in some buckets of a digest of `count`, which may be more than a table sums up. */
+  /** The records in the given buckets out of `count`, which may exceed `bucketCount`. */
   inBuckets(buckets: Iterable<number>, count: number): MemberRecord[] {
     const asked = new Set(buckets)
     if (count <= bucketCount) return this.#inEach(asked, count)
@@ -312,12 +313,12 @@ export function bucketOf(id: NodeId, count = bucketCount): number {
   return hashText(id) % count
 }
 
-/** Buckets come in powers of two: so a bucket of few is the sum of some of many. */
+/** Bucket counts are powers of two, so that a coarse bucket is a union of finer buckets. */
 export function isBucketing(count: number, most: number): boolean {
   return Number.isInteger(Math.log2(count)) && count <= most
 }
 
-/** A digest of fewer buckets: each sums up those that share its remainder. */
+/** Reduces a digest to `count` buckets by XORing the buckets whose indexes are equal modulo `count`. */
 export function foldBuckets(buckets: Uint32Array, count: number): Uint32Array {
   const folded = new Uint32Array(count)
   for (let at = 0; at < buckets.length; at++) folded[at % count] = (folded[at % count] as number) ^ (buckets[at] as number)
@@ -329,7 +330,7 @@ function toggle(buckets: Uint32Array, idHash: number, change: number): void {
   buckets[at] = (buckets[at] as number) ^ change
 }
 
-/** The first place in a sorted list whose id is not below. */
+/** Binary search for the first item whose id is at least `id`. */
 function firstFrom<T>(sorted: readonly T[], id: NodeId, idOf: (item: T) => NodeId = (item) => item as NodeId): number {
   let [low, high] = [0, sorted.length]
   while (low < high) {

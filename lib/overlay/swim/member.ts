@@ -2,10 +2,10 @@ import { mix } from '../../base/hash.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Lanes } from './options.js'
 
-/** What the group says of a member. In this order the later wins among records of one incarnation. */
+/** A member's state. Within one incarnation, a state later in this list overrides an earlier state. */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
-/** What an accuser saw: no answer at all; its machine answers for a process that does not; its machine says nobody is there. */
+/** What an accuser observed: no response, an accepted connection to an unresponsive process, or a refused connection. */
 export type Seen = 'silent' | 'accepting' | 'refused'
 
 /** One member's testimony against another. */
@@ -14,25 +14,24 @@ export interface Accusation {
   readonly saw: Seen
 }
 
-/** What a member says of itself, beyond being alive. */
+/** The data that a member publishes about itself. */
 export interface Profile {
-  /** The incarnation in which it was said; the newer replaces the older. */
+  /** The incarnation in which the profile was published. The higher version wins. */
   readonly version: number
-  /** `host:port`, for both lanes; '' of one that only dials out. */
+  /** `host:port` for both lanes, or '' for a member that only dials out. */
   readonly address: string
   readonly lanes: Lanes
   /** Up to 512 bytes that mean something above this layer. */
   readonly meta: Uint8Array
 }
 
-/** What a member may change of what it says of itself. */
 export type ProfileChange = Partial<Pick<Profile, 'meta' | 'address' | 'lanes'>>
 
 export const metaBytesMax = 512
-/** Testimony kept in one record: enough for the shortest suspicion (the first and three confirmations) and one to spare. */
+/** Accusations per record: the first, the three confirmations that give the shortest suspicion, and one spare. */
 export const accusationsMax = 5
 
-/** Epochs, incarnations and versions of profiles on the wire. */
+/** The largest epoch, incarnation or profile version on the wire. */
 export const numberMax = 0xffff_ffff
 
 /**
@@ -44,15 +43,15 @@ export interface MemberRecord {
   readonly epoch: number
   readonly incarnation: number
   readonly state: MemberState
-  /** Version of the profile that belongs to this incarnation; a holder of an older one asks for it. */
+  /** The profile version of this incarnation. A member that holds an older profile pulls the new one. */
   readonly profileVersion: number
-  /** Left out of a rumour when those who hear it are expected to know it. */
+  /** Omitted from a rumour when the recipients should already have the profile. */
   readonly profile: Profile | undefined
-  /** Who accused it, sorted; empty while alive or left. */
+  /** The accusations against the member, sorted. Empty in the states `alive` and `left`. */
   readonly accusations: readonly Accusation[]
 }
 
-/** Gives one object for all records that say the same, or the record itself: so thousands of tables in one process hold each once. */
+/** Interns a record, so that thousands of tables in one process share equal records. May return its argument. */
 export type Share = (record: MemberRecord) => MemberRecord
 
 const ranks: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
@@ -61,14 +60,14 @@ const weights: Readonly<Record<Seen, number>> = { silent: 0, accepting: 1, refus
 /** What orders records of one member. */
 export type Word = Pick<MemberRecord, 'epoch' | 'incarnation' | 'state'>
 
-/** Above 0 when `one` is the newer word on its member, 0 when both say the same. */
+/** Positive if `one` is newer, negative if `other` is newer, and 0 if they rank equally. */
 export function compareRecords(one: Word, other: Word): number {
   return one.epoch - other.epoch || one.incarnation - other.incarnation || ranks[one.state] - ranks[other.state]
 }
 
 /**
- * A record with some of it changed. Each field is named, so that all records are built alike: reading them is most of what a large
- * group costs, and a tenth less of it than when they are spread from one another.
+ * Copies a record with changes. Naming every field gives all records the same object shape. Reading records dominates the cost of
+ * a large group, and is a tenth cheaper this way than with spread copies.
  */
 export function revised(record: MemberRecord, change: Partial<MemberRecord>): MemberRecord {
   const { epoch, incarnation, state, profileVersion, accusations } = change
@@ -83,12 +82,12 @@ export function revised(record: MemberRecord, change: Partial<MemberRecord>): Me
   }
 }
 
-/** The word on a member without what it says of itself, for those who know that already. */
+/** The record without its profile, for recipients that already have the profile. */
 export function inShort(record: MemberRecord): MemberRecord {
   return record.profile === undefined ? record : revised(record, { profile: undefined })
 }
 
-/** Where it can be dialled; undefined: that is not known, or it only dials out. */
+/** The member's address, or undefined if the address is unknown or the member only dials out. */
 export function addressOf({ profile }: Pick<MemberRecord, 'profile'>): string | undefined {
   return profile?.address === '' ? undefined : profile?.address
 }
@@ -105,25 +104,25 @@ export function isDead({ state }: Pick<MemberRecord, 'state'>): boolean {
   return state === 'dead'
 }
 
-/** A suspect whose machine answers for it: stopped, not gone. */
+/** Whether a suspect's host still accepts connections, which suggests a paused process rather than a dead one. */
 export function isDegraded({ state, accusations }: MemberRecord): boolean {
   return state === 'suspect' && accusations.some(({ saw }) => saw === 'accepting')
 }
 
-/** Whether an accuser's word counts here. */
+/** Whether an accuser is credible. */
 export type Belief = (accuser: NodeId) => boolean
 
 /**
- * Testimony of both, one per accuser, each at its heaviest; the heaviest are kept. Where there is too much of it, who is believed comes
- * first: five that died after the accused would else keep out all who live, and it would be suspected for ever. For who believes all alike
- * any order of merging gives the same. Returns `held` itself when `more` adds nothing.
+ * Merges two lists, keeping each accuser's strongest accusation and at most `accusationsMax` in total. Credible accusers have
+ * priority. Otherwise five dead accusers could crowd out the live ones, and the suspicion would never end.
+ * If all accusers are credible, merge order does not matter. Returns `held` itself when `more` adds nothing.
  */
 export function mergeAccusations(
   held: readonly Accusation[],
   more: readonly Accusation[],
   isBelieved: Belief = everyone,
 ): readonly Accusation[] {
-  // Nearly always nothing is new: the same testimony comes round many times.
+  // Fast path: the same accusations arrive many times.
   if (more === held || more.every((each) => addsNothing(each, held, isBelieved))) return held
   const merged = [...held]
   for (const each of more) {
@@ -152,9 +151,9 @@ function compareAccusations(one: Accusation, other: Accusation): number {
 }
 
 /**
- * What a record adds to the digest of a table. A suspicion counts as alive: it ends by itself, and a digest that changed with it would
- * call for a synchronisation each time. The dead and the left count as unknown: each member forgets them in its own time, and whoever
- * still holds one to be here differs all the same.
+ * A record's contribution to the table digest. A suspect hashes as alive, or every passing suspicion would trigger a sync. Dead
+ * and left members hash as unknown, because tombstones expire at different times. A table that still has them alive differs
+ * anyway.
  */
 export function hashRecord({ epoch, incarnation, state, profile }: MemberRecord, idHash: number): number {
   if (!isHere({ state })) return 0

@@ -3,12 +3,12 @@ import type { Coordinate } from './coordinate.js'
 import type { MemberRecord, Seen } from './member.js'
 import type { Lanes } from './options.js'
 
-/** How a packet travels: datagrams may be lost and overtake each other; a link keeps both from happening while it lasts. */
+/** How a packet travels. Datagrams may be lost or reordered. A link is reliable and ordered while it lasts. */
 export type Lane = 'datagram' | 'link'
 
-/** One packet: who speaks to whom, one message, and rumours for the rest of the room. */
+/** One message with its sender and recipient. Rumours fill the remaining space. */
 export interface Packet {
-  /** A process at a reused address sees that it is not meant. */
+  /** Lets a process at a reused address discard packets meant for its predecessor. */
   readonly to: NodeId
   readonly from: NodeId
   readonly epoch: number
@@ -18,32 +18,32 @@ export interface Packet {
 }
 
 export type SwimMessage =
-  /** `digest` of the sender's table: who differs will ask. */
+  /** `digest` is the hash of the sender's table. A receiver whose digest differs requests a sync. */
   | { readonly type: 'ping'; readonly seq: number; readonly digest: number }
   | { readonly type: 'ack'; readonly seq: number; readonly digest: number; readonly coordinate: Coordinate }
   /** `remainingMs`: what is left of the asker's own deadline; a nack counts only within it. */
   | { readonly type: 'ping-req'; readonly seq: number; readonly target: NodeId; readonly remainingMs: number }
   /** The target answered the relay. */
   | { readonly type: 'heard'; readonly seq: number }
-  /** The target did not answer the relay, but the relay lives: the asker's own ears are fine. */
+  /** The target did not answer the relay. Shows the requester that its own network works. */
   | { readonly type: 'nack'; readonly seq: number }
-  /** Nothing but its records, for passing on. */
+  /** Carries only records, which the receiver passes on. */
   | { readonly type: 'gossip' }
-  /** My digest by buckets; tell me where we differ. */
+  /** The sender's bucket hashes. Requests briefs of the buckets that differ. */
   | { readonly type: 'sync'; readonly buckets: Uint32Array }
-  /** All I hold in these of `count` buckets; only its brief goes over the wire. */
+  /** All the sender's records in the listed buckets out of `count`. Records are encoded as briefs. */
   | {
       readonly type: 'briefs'
       readonly count: number
       readonly buckets: readonly number[]
       readonly briefs: readonly (Brief | MemberRecord)[]
     }
-  /** Send me all you hold on these. */
+  /** Requests the full records of these members. */
   | { readonly type: 'pull'; readonly ids: readonly NodeId[] }
-  /** Its records answer a pull or mend a difference; they are no news of the day. */
+  /** Carries records that answer a pull or repair a difference. They may be old. */
   | { readonly type: 'share' }
 
-/** A record without testimony and profile; `profileVersion` is that of the profile that is held, which may be behind the one that was announced. */
+/** A record without accusations and profile. `profileVersion` is the version held, which may lag the version announced. */
 export type Brief = Pick<MemberRecord, 'id' | 'epoch' | 'incarnation' | 'state' | 'profileVersion'>
 
 export function briefOf(told: Brief | MemberRecord): Brief {
@@ -53,15 +53,16 @@ export function briefOf(told: Brief | MemberRecord): Brief {
 }
 
 /**
- * What the world outside the packets says of a peer.
- * - `linked`, `closed`: a link to it is up, or ended with a goodbye;
- * - `reset`: a link ended without one; `expired`: it ended because nothing came over it any more;
- * - `refused`: nobody listens there; `accepting`: its machine takes connections;
- * - `silent`: a dial was not answered in time; `local`: our own network failed, which says nothing about it.
+ * Evidence about a peer from links and connection attempts.
+ * - `linked`, `closed`: a link came up, or closed cleanly.
+ * - `reset`, `expired`: a link broke, or timed out.
+ * - `refused`, `accepting`: the peer's host refused or accepted a connection.
+ * - `silent`: a dial timed out.
+ * - `local`: our own network failed, which proves nothing about the peer.
  */
 export type PeerEvidence = 'linked' | 'closed' | 'reset' | 'expired' | Seen | 'local'
 
-/** News about a member; `members()` is the truth, news only says when to look. */
+/** Signals that a member changed. `members()` has the authoritative state. */
 export interface SwimEvent {
   readonly type: 'joined' | 'alive' | 'suspect' | 'degraded' | 'failed' | 'left' | 'updated'
   readonly member: MemberRecord
@@ -71,12 +72,12 @@ export type Effect =
   | { readonly type: 'send'; readonly lane: Lane; readonly address: string; readonly packet: Packet }
   /** Try to connect, give `evidence` of how it went: `refused`, `accepting`, `silent` or `local`. */
   | { readonly type: 'triage'; readonly peer: NodeId; readonly address: string; readonly timeoutMs: number }
-  /** Hold links to these, and to no others for the sake of membership. */
+  /** The complete set of peers to which membership needs links. */
   | { readonly type: 'neighbours'; readonly peers: readonly MemberRecord[] }
-  /** Make a link to a lost member if it is there again: no datagram can ask it. */
+  /** Dial a dead member in case it is back, since datagrams may not reach it. */
   | { readonly type: 'connect'; readonly peer: NodeId; readonly address: string }
   | { readonly type: 'event'; readonly event: SwimEvent }
-  /** It turned out that our datagrams do not pass (`stream`), or pass again; all others are told. */
+  /** Our datagrams turned out to be blocked (`stream`) or to work again. The change is gossiped to all members. */
   | { readonly type: 'lanes'; readonly lanes: Lanes }
-  /** Somebody claimed a later start of ours; we have claimed one above it. Does another process run under our id? */
+  /** A peer reported a later epoch of this member, and we moved above it. Another process may be using our id. */
   | { readonly type: 'outbid'; readonly epoch: number }

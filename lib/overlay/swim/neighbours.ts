@@ -2,29 +2,34 @@ import type { NodeId } from '../../base/ids.js'
 import { addressOf, type MemberRecord } from './member.js'
 import type { Local } from './shared-state.js'
 
-/** The ring is told of when nobody came for this long: newcomers are heard of in rounds of a second, and machines that start many bring them in waves. */
+/**
+ * Neighbours are announced after this long without a join. Introductions come once a second, and hosts start members in waves.
+ */
 const settleMs = 2500
-/** ... and in a group that never rests after this long. */
+/** The longest delay of an announcement when members keep joining. */
 const settleMaxMs = 30_000
-/** Who has none yet begins with so many: as it takes two to say that somebody died. A hundred processes on one machine are busy for seconds with all. */
+/**
+ * Neighbours linked at first: two, as a verdict needs two witnesses. Opening all links at once keeps a host with a hundred
+ * processes busy for seconds.
+ */
 const firstCount = 2
-/** The others follow after this long, half as much more or less. */
+/** The remaining neighbours are linked after this delay, ±50%. */
 const othersMs = 10_000
 
 /**
- * Whom we hold links to: our successors on the ring. While a group forms nearly every neighbour is displaced by the next
- * member to come, and a link costs two handshakes; so links wait until arrivals cease.
+ * Chooses the members to keep links to: our successors on the ring. Links wait until joins stop, because a forming group replaces
+ * nearly every neighbour and a link costs two handshakes.
  */
 export class Neighbours {
   readonly #local: Local
-  /** In the order of the ring, with the address at which each was to be reached. */
+  /** The announced neighbours and their addresses, in ring order. */
   #announced: ReadonlyMap<NodeId, string | undefined> = new Map()
-  /** Somebody came by the message at hand. */
+  /** The current message added a member. */
   #hasArrivals = false
   #arrivedMs = 0
   /** When the change that is not announced yet was first seen. */
   #unsettledMs: number | undefined
-  /** So many of the ring are told of, for now. */
+  /** The number of successors to announce at present. */
   #count: number
 
   constructor(local: Local) {
@@ -32,13 +37,13 @@ export class Neighbours {
     this.#count = local.options.observers
   }
 
-  /** When we take it that nobody else comes: past, unless somebody just came into a group in which not everybody is everybody's neighbour. */
+  /** When joins are assumed to have stopped. Lies in the past unless an announcement is being delayed. */
   get settledMs(): number {
     if (this.#unsettledMs === undefined) return Number.NEGATIVE_INFINITY
     return Math.min(this.#arrivedMs + settleMs, this.#unsettledMs + settleMaxMs)
   }
 
-  /** Tells of the ring as it is, if that is news. */
+  /** Emits the current neighbours if they changed. */
   announce(): void {
     this.#hasArrivals = false
     this.#unsettledMs = undefined
@@ -52,22 +57,24 @@ export class Neighbours {
     this.#local.emit({ type: 'neighbours', peers })
   }
 
-  /** Somebody came who was never here. Who goes, or comes back, changes the ring at once: after a partition links are what heals it. */
+  /** Records a first-time join. Departures and returns change the ring at once instead, because links heal a partition. */
   arrived(): void {
     this.#hasArrivals = true
   }
 
-  /** One of them may be at another address than it was, or its address may be known now: started anew elsewhere before anybody missed it. */
+  /** Announces again if a neighbour's address changed or became known, for example after a quick restart on another host. */
   moved(before: MemberRecord, now: MemberRecord): void {
     if (this.#announced.has(now.id) && addressOf(before) !== addressOf(now)) this.announce()
   }
 
-  /** To be called when a message is dealt with: a newcomer hears of all others by one, and those it reads first are hardly its neighbours. */
+  /**
+   * Call after a whole message is processed. A newcomer learns all members at once, and the first few are rarely its neighbours.
+   */
   settle(): void {
     if (!this.#hasArrivals) return
     this.#hasArrivals = false
     const { table, options, nowMs } = this.#local
-    // Everybody is everybody's neighbour: nobody is displaced, and a crash is seen from the first moment.
+    // All members of a small group are neighbours, so link at once and detect crashes from the start.
     if (table.hereCount <= options.observers + 1) {
       this.announce()
       return

@@ -8,7 +8,7 @@ export interface SwimOptions {
   readonly pingTimeoutMinMs?: number
   /** See `pingTimeoutMinMs`. Default 500. */
   readonly pingTimeoutMaxMs?: number
-  /** Members asked to try what we could not reach. Default 3. */
+  /** Members asked to probe indirectly when a ping fails. Default 3. */
   readonly relays?: number
   /** α: a suspicion with enough confirmations lasts α · max(1, log10 N) · probeIntervalMs. Default 2. */
   readonly suspicionAlpha?: number
@@ -26,13 +26,13 @@ export interface SwimOptions {
   readonly transmissionsMin?: number
   /** Largest packet on the datagram lane; 1,200 passes every IPv6 path. Default 1,200. */
   readonly packetBytesMax?: number
-  /** A process that is stopped while its machine answers is degraded, not dead, for this long. Default 30,000. */
+  /** How long a paused process whose host accepts connections counts as degraded rather than dead. Default 30,000. */
   readonly pauseToleranceMs?: number
   /** How long two refusals wait for a sign of life before they are believed. Default 100. */
   readonly refusedWindowMs?: number
-  /** How long the dead and the left are remembered, so that a late rumour cannot bring them back. Default 24 hours. */
+  /** How long dead and left members are remembered, so that a late rumour cannot bring them back. Default 24 hours. */
   readonly tombstoneMs?: number
-  /** `stream`: datagrams do not pass; everything rides links, and only neighbours are probed. Default `both`. */
+  /** With `stream`, all packets use links instead of datagrams and only neighbours are probed. Default `both`. */
   readonly lanes?: Lanes
 }
 
@@ -89,7 +89,7 @@ export function suspicionBounds(
   members: number,
   { suspicionAlpha, suspicionBeta, probeIntervalMs }: ResolvedSwimOptions,
 ): { readonly minMs: number; readonly maxMs: number } {
-  // Of two members neither has anyone to ask for a second opinion: twice the patience instead.
+  // In a group of two no member can confirm a suspicion, so the timeout doubles.
   const scale = members <= 2 ? 2 : Math.max(1, Math.log10(members))
   const minMs = suspicionAlpha * scale * probeIntervalMs
   return { minMs, maxMs: minMs * suspicionBeta }

@@ -8,7 +8,7 @@ import { below, type Random } from '../../base/random.js'
  */
 export class ProbeOrder {
   readonly #random: Random
-  /** What stands in a drawn one's stead (Fisher–Yates, only the places that differ). */
+  /** A sparse Fisher–Yates array that stores only the swapped entries. */
   readonly #moved = new Map<number, number>()
   #drawn = 0
 

@@ -9,33 +9,33 @@ import { RoundTrips } from './round-trips.js'
 import type { Local } from './shared-state.js'
 import type { Timer } from './timers.js'
 
-/** Pings in a row that only a link or a relay got through; then datagrams to this member are no longer trusted alone. */
+/** After this many consecutive pings that succeeded only by link or relay, datagrams to the member are distrusted. */
 const missesMax = 5
-/** Different members in a row, of whom no datagram was answered though they live: ours do not pass. */
+/** When this many live members in a row answer no datagram, our own datagrams may be blocked. */
 const unansweredMax = 3
-/** How long such a member is tried by all ways at once. */
+/** How long a member with distrusted datagrams is probed by all routes at once. */
 const distrustMs = 60_000
 const coordinatesMax = 4096
-/** Probes under way up to which a silent relay is looked into at once. */
+/** A silent relay is probed at once only while fewer probes than this are open. */
 const pursuedMax = 4
-/** Pings for others under way; more are left to other relays. */
+/** Concurrent indirect pings for other members. Further requests get a nack. */
 const errandsMax = 1024
-/** Counted from its own start, a member stays quiet for this long at most. */
+/** The longest time after its start for which a member postpones probing. */
 const quietMaxMs = 10_000
-/** Many processes that start together answer late. */
+/** Timeout of the first test datagram. Processes that start together answer late. */
 const trialMs = 500
 
-/** One attempt to hear from a member, by all ways there are. */
+/** One attempt to reach a member, by every available route. */
 interface Probe {
   readonly id: NodeId
-  /** Of the process that was probed. */
+  /** The epoch of the probed process. */
   readonly epoch: number
   readonly seq: number
   readonly sentMs: number
   deadlineMs: number
-  /** Taken while the answer can only be to the first ping. */
+  /** True while an ack can only belong to the first ping, so that it gives a valid round-trip time. */
   isTimed: boolean
-  /** Relays that were asked and have not even said no. */
+  /** Relays that have not replied, not even with a nack. */
   readonly unheard: Set<NodeId>
   relays: number
   isDialled: boolean
@@ -55,16 +55,16 @@ interface Errand {
   readonly nack: Timer
 }
 
-/** Ways a datagram failed to reach a member that lives. */
+/** Counts the failed datagrams to a live member. */
 interface Misses {
   count: number
   untilMs: number
 }
 
 /**
- * Probes: directly, then through others, over the link and by connecting, all within one interval; what a member that was
- * not heard showed of itself is a verdict of `silent`, `accepting` or `refused`.
- * @see SWIM §3.1; Lifeguard §IV-A for nacks, with the deadline carried so that they come in time
+ * Probes a member directly, then through relays, over the link and by connecting, all within one interval. A failed probe yields
+ * `silent`, `accepting` or `refused`.
+ * @see SWIM §3.1, and Lifeguard §IV-A for nacks. Requests carry the deadline so that nacks arrive in time.
  */
 export class Prober {
   readonly #local: Local
@@ -77,12 +77,12 @@ export class Prober {
   readonly #errands = new Map<number, Errand>()
   readonly #misses = new Map<NodeId, Misses>()
   readonly #coordinates = new Map<NodeId, Coordinate>()
-  /** Members that were reached, but by no datagram, since one last was. */
+  /** Members reached only by link or relay since the last datagram ack. */
   readonly #unanswered = new Set<NodeId>()
   #quietUntilMs: () => number = () => Number.NEGATIVE_INFINITY
   /** A datagram of ours was answered. */
   #hasPassed = false
-  /** One was sent to see whether it would be. */
+  /** A test datagram was sent. */
   #isTried = false
   #isRingsTurn = false
   #triedMs = Number.NEGATIVE_INFINITY
@@ -94,18 +94,18 @@ export class Prober {
     this.#verdict = verdict
     this.#lanesChanged = lanesChanged
     this.#order = new ProbeOrder(local.random)
-    // Random, so that an answer to our past life is not taken for one to this.
+    // Start at random, so that an ack meant for the previous run does not match a new probe.
     this.#seq = Math.floor(local.random() * 0xffff_ffff)
   }
 
-  /** @param quietUntilMs until when, as it looks now, nobody need be probed; heeded for the first seconds only */
+  /** @param quietUntilMs returns the time until which probing can wait. Capped at `quietMaxMs` after the start. */
   start(quietUntilMs: () => number): void {
     const latestMs = this.#local.nowMs + quietMaxMs
     this.#quietUntilMs = () => Math.min(quietUntilMs(), latestMs)
     this.#roundAfter(this.#local.nowMs)
   }
 
-  /** Where a member stood when it last answered us. */
+  /** The coordinate from the member's last timed ack. */
   coordinateOf(id: NodeId): Coordinate | undefined {
     return id === this.#local.id ? this.coordinate : this.#coordinates.get(id)
   }
@@ -120,13 +120,13 @@ export class Prober {
     return this.#probes.size
   }
 
-  /** Probes one member now; once at a time, and connecting once at most: at once, or when no ping was heard. */
+  /** Probes a member unless a probe is already open. A probe dials at most once: immediately, or after the ping times out. */
   check(id: NodeId, dial: Dial = 'unheard'): void {
     const member = this.#local.table.get(id)
     if (member === undefined || member.id === this.#local.id) return
     const probe = this.#probed.get(id) ?? this.#probe(member)
     if (dial === 'unheard') return
-    // That it was refused may have meant nothing before there was somebody else's word.
+    // Report the refusal again. It may count now that another member has seen a refusal too.
     if (probe.triage === 'refused') this.#verdict(id, 'refused')
     else this.#dial(probe, member)
   }
@@ -136,14 +136,14 @@ export class Prober {
     return this.#probed.has(id)
   }
 
-  /** Forgets what is under way: it says nothing about anyone any more. */
+  /** Cancels all open probes and indirect pings without a verdict. */
   reset(): void {
     for (const probe of this.#probes.values()) this.#end(probe)
     for (const { nack } of this.#errands.values()) this.#local.timers.cancel(nack)
     this.#errands.clear()
   }
 
-  /** We stood still: what is under way took longer than it did, and ends as much later as its timers run. */
+  /** Extends the deadlines of open probes after a local stall, and discards their round-trip times. */
   postpone(byMs: number): void {
     for (const probe of this.#probes.values()) {
       probe.isTimed = false
@@ -160,7 +160,7 @@ export class Prober {
   onPing(from: NodeId, seq: number, lane: Lane): void {
     const { table } = this.#local
     const asker = table.get(from)
-    // Whoever is suspected is told, so that it can object (Lifeguard's buddy system).
+    // Notify a suspected member so that it can refute (Lifeguard's buddy system).
     const records = asker !== undefined && asker.state !== 'alive' ? [inShort(asker)] : []
     this.#local.send(from, { type: 'ack', seq, digest: table.digest, coordinate: this.coordinate }, { lane, records })
   }
@@ -195,11 +195,11 @@ export class Prober {
     this.#probes.get(seq)?.unheard.delete(from)
   }
 
-  /** Pings for another; says so in time when there is no answer: at 80 % of what the asker has left. */
+  /** Pings a target for another member. Sends a nack if no ack arrives within 80% of the requester's remaining time. */
   onPingReq(asker: NodeId, seq: number, target: NodeId, remainingMs: number): void {
     const member = this.#local.table.get(target)
     if (member === undefined || this.#errands.size >= errandsMax) {
-      // Whoever says nothing at all is taken for one who hears nothing.
+      // Always reply, because the requester treats a silent relay as a sign of a network fault.
       this.#local.sendSurely(asker, { type: 'nack', seq })
       return
     }
@@ -221,17 +221,20 @@ export class Prober {
     if (probe === undefined) return
     probe.triage = saw
     const member = this.#local.table.get(peer)
-    // Its machine is there, and the way to it is open: one more try before it is called paused.
+    // The host is reachable, so ping once more before reporting the process as paused.
     if (saw === 'accepting' && member !== undefined && !isDegraded(member)) this.#ping(member, probe.seq, undefined)
   }
 
-  /** Never all of a group at once. */
+  /** Schedules a round with jitter, so that members do not all probe at once. */
   #roundAfter(fromMs: number): void {
     const { timers, random, options } = this.#local
     timers.at(fromMs + random() * options.probeIntervalMs, () => this.#round())
   }
 
-  /** Whom no datagram reaches is suspected by everybody until it says so, and only its own probes show it: so one is tried first. */
+  /**
+   * Postpones probing only if a test datagram succeeds. A member with blocked datagrams is suspected until it announces that, and
+   * only its own probes reveal the block.
+   */
   #keepsQuiet(): boolean {
     if (this.#hasPassed) this.#roundAfter(this.#quietUntilMs())
     else if (!this.#isTried && this.#local.hasDatagrams && this.#pingLinked()) this.#local.after(trialMs, () => this.#round())
@@ -251,8 +254,8 @@ export class Prober {
   }
 
   /**
-   * Every other round it is the next on the ring's turn: left to chance alone, one in a hundred of the silent would wait five rounds
-   * for the first who misses it, whatever the size of the group.
+   * Every second round probes the ring successor. With random choice alone, one failure in a hundred would go unnoticed for five
+   * rounds, at any group size.
    */
   #nextMember(): MemberRecord | undefined {
     const { table, id, hasDatagrams, links } = this.#local
@@ -314,7 +317,7 @@ export class Prober {
     const { table, nowMs, links } = this.#local
     const member = table.get(probe.id)
     if (member === undefined) return
-    // Its machine answers for it, so it has more to read than it can: what all who miss it would send is what keeps it from coming back.
+    // A degraded member is probably overloaded. Indirect pings from every prober would keep it from recovering.
     if (isDegraded(member)) {
       this.#dial(probe, member) // it may have died since
       return
@@ -323,7 +326,7 @@ export class Prober {
     const remainingMs = Math.max(0, Math.round(probe.deadlineMs - nowMs))
     const relays = this.#relaysTo(member)
     probe.relays = relays.length
-    // Who is suspected is told on the way: else it would answer the relay and never object, where our own word does not get round.
+    // Attach the suspicion. If our rumours do not spread, the suspect would otherwise ack the relay and never refute.
     const said = member.state === 'alive' ? [] : [inShort(member)]
     for (const { id } of relays) {
       probe.unheard.add(id)
@@ -337,8 +340,8 @@ export class Prober {
   }
 
   /**
-   * Most of them its neighbours on the ring, which hold a link to it; one to which we hold one, should those share its fate. Whom no datagram
-   * reaches only those neighbours do: the ones after it hold the links it made itself, also where nobody can dial it.
+   * Picks relays: mostly the target's ring neighbours, which have links to it, plus one of our linked peers in case those failed
+   * too. Only neighbours can reach a target without datagrams. Its successors have links even if it cannot be dialled.
    */
   #relaysTo({ id, profile }: MemberRecord): MemberRecord[] {
     const { table, options, random, links } = this.#local
@@ -357,7 +360,7 @@ export class Prober {
       if (chosen.size >= nearMax) break
       if (fits(member)) chosen.set(member.id, member)
     }
-    // Should our own datagrams not pass, only who is asked over a link hears of it.
+    // If our own datagrams are blocked, only a linked relay receives the request.
     const linked = table.get(pick(random, [...links]) ?? id)
     if (chosen.size < options.relays && linked !== undefined && fits(linked)) chosen.set(linked.id, linked)
     const rest = this.#local.someone(options.relays - chosen.size, (member) => fits(member) && !chosen.has(member.id))
@@ -371,16 +374,17 @@ export class Prober {
 
   #fail(probe: Probe): void {
     this.#end(probe)
-    // Relays that do not even say no: it may be us who hears nothing.
+    // Missing nacks suggest that our own network is at fault.
     const { relays, unheard } = probe
     const member = this.#local.table.get(probe.id)
     if (relays > 0 || member === undefined || !isDegraded(member)) this.#local.awareness.add(relays === 0 ? 1 : unheard.size)
-    // What was not there has started again meanwhile: that says nothing of the new process.
+    // If the member restarted meanwhile, the failed probe proves nothing about the new process.
     const isReplaced = member?.epoch !== probe.epoch
-    // Relays that answered show that our network works: then it is the way to this one that fails (no route, a name that went with its host).
+    // A reply from any relay shows that our network works. A local error then concerns the target (no route, or its name is
+    // gone).
     const isOurFault = probe.triage === 'local' && unheard.size === relays
     if (isOurFault || isReplaced) return
-    // One of several that says nothing has perhaps gone with the other: where many do at once, chance finds the last of them late.
+    // A silent relay may have failed with the target. Probe it now, because random probing is slow to find all of a mass failure.
     const [silent] = unheard
     if (silent !== undefined && unheard.size < relays && this.underWay < pursuedMax) this.check(silent)
     this.#verdict(probe.id, probe.triage === undefined || probe.triage === 'local' ? 'silent' : probe.triage)
@@ -407,7 +411,7 @@ export class Prober {
     if (!this.#local.hasDatagrams) this.#lanesChanged('both')
   }
 
-  /** It lives, and our datagram to it, or its answer, was lost. */
+  /** Records that the member is alive but our datagram or its ack was lost. */
   #missed(id: NodeId): void {
     const member = this.#local.table.get(id)
     if (!this.#local.takesDatagrams(member)) return
@@ -423,14 +427,14 @@ export class Prober {
     this.#misses.set(id, misses)
   }
 
-  /** Members in a row that only other ways reached, and one of them often: the fault is ours. */
+  /** Whether enough datagrams in a row were lost to conclude that the fault is local. */
   #isDatagramLess(): boolean {
     let misses = 0
     for (const id of this.#unanswered) misses += this.#misses.get(id)?.count ?? 1
     return misses >= missesMax
   }
 
-  /** Asks a neighbour by datagram now and then, should they pass again. */
+  /** While datagrams are blocked, pings a neighbour periodically to see whether they work again. */
   #tryDatagrams(): void {
     const { options, hasDatagrams, nowMs } = this.#local
     if (options.lanes === 'stream' || hasDatagrams || nowMs - this.#triedMs < distrustMs / 2) return
@@ -438,7 +442,7 @@ export class Prober {
     this.#pingLinked()
   }
 
-  /** By datagram, somebody to whom we hold a link; false when there is nobody. */
+  /** Pings a random linked member by datagram. Returns false if there is none. */
   #pingLinked(): boolean {
     const { table, random, links } = this.#local
     const linked = table.get(pick(random, [...links]) ?? this.#local.id)
@@ -447,12 +451,14 @@ export class Prober {
     return true
   }
 
-  /** Everybody else has found that its datagrams do not pass, and the last of ours did not: who is left finds out no other way. */
+  /**
+   * Switches to links if our last datagram failed and all other members have switched, which leaves no member to test against.
+   */
   #giveUpDatagrams(): void {
     if (this.#unanswered.size === 0 || !this.#local.hasDatagrams) return
     const [other] = this.#local.someone(1, isHere)
     const [open] = this.#local.someone(1, (member) => isHere(member) && this.#local.takesDatagrams(member))
-    // Whoever is alone knows nothing: the last to go stopped listening before its links ended.
+    // A lone member concludes nothing: the last peer to leave stopped listening before its links closed.
     if (other !== undefined && open === undefined) this.#lanesChanged('stream')
   }
 
@@ -466,13 +472,13 @@ export class Prober {
   }
 }
 
-/** Two that no datagram reaches may both be where nobody can dial them: then there is no link between them. */
+/** Puts members with working datagrams first. Two members without datagrams may both be undialable, and so have no link. */
 function openFirst(members: readonly MemberRecord[]): MemberRecord[] {
   const isOpen = ({ profile }: MemberRecord): boolean => profile?.lanes === 'both'
   return [...members.filter(isOpen), ...members.filter((member) => !isOpen(member))]
 }
 
-/** The first of one, the first of the other, the second of one, and so on. */
+/** Interleaves two lists. */
 function inTurns<T>(one: readonly T[], other: readonly T[]): T[] {
   const longest = Math.max(one.length, other.length)
   return Array.from({ length: longest }, (_, at) => [...one.slice(at, at + 1), ...other.slice(at, at + 1)]).flat()

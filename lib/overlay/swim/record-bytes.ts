@@ -7,13 +7,13 @@ export const briefBytes = 21
 /** version 1 · type 1 · to 8 · from 8 · epoch 4 · incarnation 4 · count of records 2. */
 export const headerBytes = 28
 
-/** What a record weighs on the wire; `swim-codec` writes exactly this. */
+/** The exact size of a record as `swim-codec` encodes it. */
 export function recordBytes({ accusations, profile }: MemberRecord): number {
   const testimony = accusations.length * 9
   return briefBytes + testimony + (profile === undefined ? 0 : 5 + Buffer.byteLength(profile.address) + profile.meta.length)
 }
 
-/** What a packet weighs before it is sealed. */
+/** The size of a packet before sealing. */
 export function packetBytes({ message, records }: Pick<Packet, 'message' | 'records'>): number {
   let sizeBytes = headerBytes + messageBytes(message)
   for (const record of records) sizeBytes += recordBytes(record)

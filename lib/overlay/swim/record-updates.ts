@@ -20,27 +20,25 @@ import type { Prober } from './prober.js'
 import type { Local } from './shared-state.js'
 import { Suspicions } from './suspicions.js'
 
-/** How often one member is told that it is suspected; and one that has too much to read, which pings tell it as well. */
+/** Minimum intervals between notices to a suspect, and to a degraded member, which is overloaded and also learns from pings. */
 const [tellAgainMs, tellDegradedAgainMs] = [500, 5000]
-/** How often we claim a start above one that somebody else claims for us. */
+/** Minimum interval between raises of our own epoch. */
 const outbidMs = 1000
-/** Members known at once, the dead and the left among them: ids cost nothing to whoever makes them up. */
+/** Limit on the table size, tombstones included, because an attacker can invent ids for free. */
 const membersMax = 32_768
-/** Old verdicts that are looked into, at once and per second: when halves of a large group meet, each member hears thousands. */
+/** Rate limit for probes that verify old verdicts. When a large partition heals, each member receives thousands of verdicts. */
 const [checksMax, checksPerSecond] = [16, 16]
 /**
- * For so long after one of the dead came back, old verdicts may be those of the other side of a partition: some times what it takes such
- * sides to be one again. A member that comes and goes, or lies, can keep a group at that; then everybody looks for itself, and each the less.
+ * After a dead member returns, old verdicts are distrusted for this long, as they may come from the other side of a partition.
+ * This is several times what healing takes. A flapping or lying member can prolong the state, and members then verify verdicts at
+ * a limited rate.
  */
 const reunionMs = 60_000
 
-/** How a record reached us: making the round, asked for, or with much else that is old. */
+/** How a record arrived: as a rumour, in a small reply, or in a bulk reply of old records. */
 export type Origin = 'news' | 'answer' | 'history'
 
-/**
- * The one gate through which every word on a member passes: what is newer, what it changes here, who is told, and what we
- * object to because it is said of ourselves.
- */
+/** Applies every update to a member record: picks the newer record, emits events, spreads rumours and refutes claims about us. */
 export class Ledger {
   readonly #local: Local
   readonly #prober: Prober
@@ -71,13 +69,13 @@ export class Ledger {
     return this.#isLeaving
   }
 
-  /** A packet of this member came in: whoever was held dead and speaks has been on another side, whatever else the packet says. */
+  /** Records a packet from a member. A packet from a member held to be dead reveals a partition. */
   heard(from: NodeId, epoch: number): void {
     const held = this.#local.table.get(from)
     if (held?.state === 'dead' && held.epoch === epoch) this.#divide()
   }
 
-  /** There were two sides: what ours said of the dead is not for the other, which would believe it of its own. */
+  /** Records a partition and drops our death rumours. The other side would believe them about its own live members. */
   #divide(): void {
     this.#returnedMs = this.#local.nowMs
     this.#local.rumours.dropDead()
@@ -100,7 +98,7 @@ export class Ledger {
     return this.#accept(record, origin === 'history' ? 'history' : 'news')
   }
 
-  /** Someone's verdict on a member we hold to be here: believed with enough witnesses, else it is one opinion. */
+  /** Handles a death verdict on an alive or suspect member. Without enough witnesses the verdict counts only as a suspicion. */
   #weighVerdict(held: MemberRecord, verdict: MemberRecord, origin: Origin, from: NodeId): boolean {
     if (verdict.epoch > held.epoch) return this.#accept(revised(verdict, { profile: verdict.profile ?? held.profile }), 'news')
     const accusations = this.suspicions.together(held.state === 'suspect' ? held.accusations : [], verdict.accusations)
@@ -116,16 +114,16 @@ export class Ledger {
   }
 
   /**
-   * A partition shows when the dead come back. While none does, an old verdict with witnesses is believed: after the loss of a fifth of
-   * 10,000, everybody would look for hundreds whose rumours missed it.
+   * True if no dead member returned recently. Old verdicts with witnesses are then accepted without a probe. Otherwise, after a
+   * fifth of 10,000 members failed, each survivor would probe hundreds.
    */
   get #isUndivided(): boolean {
     return this.#local.nowMs - this.#returnedMs >= reunionMs
   }
 
   /**
-   * Halves of a group that meet hold each other dead, every member of every one: what they should tell each other is not these verdicts
-   * but what the accused say, so those are asked. False while there is no such meeting: then verdicts are told like all else.
+   * After a partition each side holds the other side dead, so the accused member is probed and the verdict is not synced. Returns
+   * false if no partition is healing.
    */
   settleOpposite(verdict: Brief): boolean {
     if (this.#isUndivided) return false
@@ -133,11 +131,11 @@ export class Ledger {
     return true
   }
 
-  /** Looks for ourselves, and lets the accused object. */
+  /** Probes the accused member and gives it the chance to refute. */
   #lookInto(verdict: Brief): void {
     const { id, epoch, incarnation, state, profileVersion } = verdict
     if (this.#prober.isProbing(id) || !this.#checks.take(this.#local.nowMs)) return
-    // Without testimony: an objection to all of us needs no answer to each accuser.
+    // Omit the accusations, so that the member does not reply to each accuser separately.
     this.tell(id, { id, epoch, incarnation, state, profileVersion, profile: undefined, accusations: [] })
     this.#prober.check(id)
   }
@@ -150,13 +148,13 @@ export class Ledger {
     if (held.state !== 'suspect') return false
     const accusations = this.suspicions.together(held.accusations, record.accusations)
     if (accusations === held.accusations) return false
-    // Past the confirmations that count, more of the same is not worth everyone's while.
+    // Once there are enough confirmations, spread only stronger evidence.
     const isEnough = held.accusations.length > this.#local.options.confirmations && !isHeavier(accusations, held.accusations)
     const next = revised(held, { accusations, profile: record.profile })
     return this.#accept(next, isEnough || origin === 'history' ? 'history' : 'news')
   }
 
-  /** The word on a member may come ahead of what it said of itself. */
+  /** Adopts a newer profile, which may arrive later than the member's state. */
   #takeProfile(held: MemberRecord, record: MemberRecord, origin: Origin): boolean {
     const { epoch, profile } = record
     if (profile === undefined || epoch !== held.epoch || profile.version <= (held.profile?.version ?? 0)) return false
@@ -172,17 +170,17 @@ export class Ledger {
     return true
   }
 
-  /** Puts a newer record into the table, tells whom it concerns, and passes it on if it is news. */
+  /** Stores a newer record and emits its events. Spreads the record unless its origin is `history`. */
   #accept(word: MemberRecord, origin: 'news' | 'history' | 'conclusion'): boolean {
-    // A word that somebody lives is one object for all who hear it; testimony is put together by each.
+    // Recipients already share an alive record. Each member builds its own accusation lists, so those records need interning.
     const record = word.state === 'alive' ? word : this.#local.share(word)
     const held = this.#local.table.get(record.id)
     const known = held?.epoch === record.epoch ? held.profile : undefined
     const isKnownNewer = known !== undefined && known.version > (record.profile?.version ?? 0)
-    // A restart that we hear of in short keeps the address we know until the new one arrives; the version asks for it.
+    // After a restart reported without a profile, keep the old address. Its version of 0 triggers a pull of the new profile.
     const profile = isKnownNewer ? known : (record.profile ?? known ?? oldProfile(held))
     const next = profile === record.profile ? record : this.#local.share(revised(record, { profile }))
-    // A suspicion of another incarnation is another suspicion: between them the member objected, whether we heard it or not.
+    // A new incarnation closes the old suspicion: the member refuted it, even if we missed the refutation.
     if (held !== undefined && (next.state !== 'suspect' || next.epoch !== held.epoch || next.incarnation !== held.incarnation))
       this.suspicions.close(held, next)
     this.#local.table.set(next)
@@ -226,17 +224,17 @@ export class Ledger {
     this.#local.emit({ type: 'event', event: { type, member } })
   }
 
-  /** Whatever others say of us, we know better: a higher incarnation says so to all, at once to those who said it. */
+  /** Refutes a claim about this member by gossiping a higher incarnation. The sender and the accusers are notified directly. */
   #aboutUs(record: MemberRecord, from: NodeId): boolean {
     const { self } = this.#local
     if (record.epoch > self.epoch) return this.#outbid(record.epoch, self.profile)
     const isOld = compareRecords(record, self) <= 0 && record.profileVersion <= self.profileVersion
     if (this.#isLeaving || record.epoch < self.epoch || isOld) return false
-    // Who is called dead itself sees best that there were two sides.
+    // Being declared dead is direct evidence of a partition.
     if (record.state === 'dead') this.#divide()
     if (record.state !== 'alive') this.#local.awareness.add(1)
     const incarnation = Math.max(record.incarnation, record.profileVersion, self.incarnation) + 1
-    // A lie may use the numbers up; a start more gives all of them back.
+    // A forged record can exhaust the incarnation numbers. A new epoch resets them.
     if (incarnation > numberMax) return this.#outbid(self.epoch, self.profile)
     if (record.profileVersion <= self.profileVersion) this.say(revised(self, { incarnation }))
     else this.say(revised(self, { incarnation, profileVersion: incarnation, profile: profileOf(self, incarnation) }))
@@ -247,8 +245,8 @@ export class Ledger {
   }
 
   /**
-   * Somebody knows of a later start of ours: a lie, a state of ours that was put back to an older copy, or a second process under
-   * our id. The last is for the links to sort out; who falls silent on a mere word could be silenced by anybody.
+   * Moves above a later epoch reported for this member. The cause is a forgery, a restored data directory or a second process
+   * with our id. The link layer handles duplicates. Stopping here would let any member silence another.
    */
   #outbid(epoch: number, profile: Profile | undefined): boolean {
     const { nowMs, self } = this.#local
@@ -260,7 +258,7 @@ export class Ledger {
     return true
   }
 
-  /** Says that we are here in the next incarnation, and what changed of us. Where a lie has used the numbers up, in a later start. */
+  /** Publishes our next incarnation, with any profile change. Starts a new epoch if the incarnation numbers are exhausted. */
   sayAnew(change?: ProfileChange): void {
     const { self } = this.#local
     const profile = change === undefined ? self.profile : { ...(self.profile as Profile), ...change }
@@ -274,14 +272,14 @@ export class Ledger {
     this.say(revised(self, change === undefined ? { incarnation } : { incarnation, profileVersion: incarnation, profile: told }))
   }
 
-  /** A new word of ourselves. */
+  /** Stores and spreads a new version of our own record. */
   say(self: MemberRecord): void {
     const before = this.#local.self
     this.#local.table.set(self)
     this.#local.spread(self.profile === before.profile ? inShort(self) : self)
   }
 
-  /** Lets a member know what is said of it, not too often. */
+  /** Sends a member the record that we hold about it. Rate limited. */
   tell(id: NodeId, said: MemberRecord): void {
     const { nowMs } = this.#local
     const againMs = isDegraded(said) ? tellDegradedAgainMs : tellAgainMs
@@ -290,7 +288,7 @@ export class Ledger {
     this.#local.send(id, { type: 'gossip' }, { records: [inShort(said)] })
   }
 
-  /** Our last word: from now on nothing that is said of us is answered. */
+  /** Announces that we leave. Claims about this member are no longer refuted. */
   leave(): void {
     if (this.#isLeaving) return
     this.#isLeaving = true
@@ -300,7 +298,7 @@ export class Ledger {
     this.#local.spread(inShort(farewell))
   }
 
-  /** Forgets a member that was removed from the cluster, and takes nothing about it again. */
+  /** Forgets a member that was removed from the cluster, and ignores further records about it. */
   remove(id: NodeId): void {
     this.removed.add(id)
     const held = this.#local.table.get(id)
@@ -313,7 +311,7 @@ export class Ledger {
     this.neighbours.announce()
   }
 
-  /** Forgets those of whom nothing newer was heard. */
+  /** Deletes these records unless they have been updated since. */
   forget(records: readonly MemberRecord[]): void {
     const { table } = this.#local
     for (const record of records) if (table.get(record.id) === record) table.delete(record.id)
@@ -335,13 +333,13 @@ export class Ledger {
   }
 }
 
-/** More refusals, or the first sign that its machine answers. */
+/** Whether `next` has more refusals than `held`, or the first accepted connection. */
 function isHeavier(next: readonly Accusation[], held: readonly Accusation[]): boolean {
   const count = (all: readonly Accusation[], seen: Seen): number => all.filter(({ saw }) => saw === seen).length
   return count(next, 'refused') > count(held, 'refused') || (count(next, 'accepting') > 0 && count(held, 'accepting') === 0)
 }
 
-/** What is passed on: the profile only of who is new to us, as it will be to others. */
+/** The record to spread. Includes the profile only if it is new to us, and so probably to others. */
 function slim(record: MemberRecord, held: MemberRecord | undefined): MemberRecord {
   if (record.profile === undefined) return record
   const isNew = held === undefined || held.epoch !== record.epoch || (held.profile?.version ?? 0) < record.profile.version
@@ -352,7 +350,7 @@ function profileOf({ profile }: MemberRecord, version: number): Profile {
   return { ...(profile as Profile), version }
 }
 
-/** Of a former life: good enough to reach it until it tells where it is now. */
+/** The previous epoch's profile, used to reach the member until its new profile arrives. */
 function oldProfile(held: MemberRecord | undefined): Profile | undefined {
   return held?.profile === undefined ? undefined : { ...held.profile, version: 0 }
 }

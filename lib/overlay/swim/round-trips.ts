@@ -1,6 +1,6 @@
 const kept = 100
 
-/** How long pings took lately; what a ping may take before others are asked. */
+/** Recent round-trip times, from which the ping timeout is derived. */
 export class RoundTrips {
   readonly #samples: number[] = []
   #next = 0
@@ -12,7 +12,7 @@ export class RoundTrips {
     this.#p99 = undefined
   }
 
-  /** The round trip 99 of 100 stay under; undefined before the first. */
+  /** The 99th percentile, or undefined without samples. */
   get p99Ms(): number | undefined {
     if (this.#p99 === undefined && this.#samples.length > 0) {
       const sorted = [...this.#samples].sort((a, b) => a - b)

@@ -3,8 +3,8 @@ import { isDead, type MemberRecord } from './member.js'
 import { briefBytes, recordBytes } from './record-bytes.js'
 
 /**
- * `calm`: of a member that is new to us, on which nobody depends yet, and where one comes others do; or what the others find out by themselves
- * at this moment, as the end of a suspicion that all heard of.
+ * A rumour's urgency. `calm` is for new members, which arrive in batches and on which nothing depends yet. It is also for
+ * verdicts that all members reach on their own.
  */
 export type Pace = 'pressing' | 'calm'
 
@@ -18,7 +18,7 @@ interface Rumour {
   after: Rumour | undefined
 }
 
-/** Rumours in the order they came, linked through themselves: each is moved some twenty times, and a move must leave nothing behind. */
+/** An intrusive FIFO list. Each rumour changes lists about twenty times, and a move must not allocate. */
 class Shelf {
   #last: Rumour | undefined
   first: Rumour | undefined
@@ -41,18 +41,18 @@ class Shelf {
   }
 }
 
-/** What we say of ourselves; then who lives and who left; then who is suspected and who died. */
+/** Priority classes: our own record, then alive and left members, then suspect and dead members. */
 const kinds = 3
-/** Rumours kept at once; at this many the most told makes room: whoever missed it sees by digests that it is behind. */
+/** At this limit the most-sent rumour is evicted. Members that missed it catch up through digests. */
 const rumoursMax = 2048
-/** Rumours that went round, kept for whom they missed. */
+/** Finished rumours kept for members that missed them. */
 const toldMax = 16
-/** Rumours too long for the rest of a packet that are passed over before it goes as it is. */
+/** A packet counts as full after this many rumours did not fit. */
 const missesMax = 4
 
 /**
- * What to pass on, and how many more times. One rumour per member: a newer one replaces it. The least-told go first, and among
- * those our own, then the living: a flood of deaths must not hold up a join or a leave.
+ * The queue of rumours, with only the newest per member. The least-sent go first. Ties favour our own record, then live members,
+ * so that a flood of deaths cannot delay a join or a leave.
  * @see SWIM §4.1; memberlist#159 and moby PR#50193 for the order
  */
 export class Rumours {
@@ -61,10 +61,10 @@ export class Rumours {
   /** [times sent × kinds + kind] → rumours, oldest first. */
   readonly #shelves: Shelf[] = []
   #pressing = 0
-  /** Of members that are dead. */
+  /** The number of rumours about dead members. */
   #dead = 0
   #told: readonly MemberRecord[] = []
-  /** When the last of these was told for the last time. */
+  /** When the newest rumour in `told` finished. */
   toldMs = Number.NEGATIVE_INFINITY
 
   constructor(own: NodeId) {
@@ -75,12 +75,12 @@ export class Rumours {
     return this.#byMember.size
   }
 
-  /** All but the calm ones. */
+  /** The number of urgent rumours. */
   get pressing(): number {
     return this.#pressing
   }
 
-  /** The last that were told as often as they should be. */
+  /** The latest rumours that completed all their transmissions. */
   get told(): readonly MemberRecord[] {
     return this.#told
   }
@@ -90,7 +90,7 @@ export class Rumours {
     const known = this.#byMember.get(record.id)
     this.#count(record, pace, 1)
     if (known !== undefined) {
-      // Most words on a member follow others: the rumour is used again, and leaves nothing behind.
+      // Most updates replace a queued rumour, so reuse the object to avoid garbage.
       this.#shelf(known).delete(known)
       this.#count(known.record, known.pace, -1)
       known.pace = pace
@@ -114,7 +114,7 @@ export class Rumours {
     this.#remove(rumour)
   }
 
-  /** Forgets all verdicts, those that went round too. */
+  /** Drops all death rumours, including finished ones. */
   dropDead(): void {
     this.#told = this.#told.filter((record) => !isDead(record))
     if (this.#dead === 0) return
@@ -128,7 +128,7 @@ export class Rumours {
     this.#shelves.length = 0
   }
 
-  /** What fits into `roomBytes`, each counted as sent once more and forgotten after `transmissions`. */
+  /** Returns the rumours that fit `roomBytes` and counts them as sent. A rumour finishes after `transmissions` sends. */
   take(nowMs: number, roomBytes: number, transmissions: number): MemberRecord[] {
     const taken = this.#choose(roomBytes)
     for (const rumour of taken) {
@@ -153,7 +153,7 @@ export class Rumours {
   #forget(rumour: Rumour, nowMs: number): void {
     const { record } = rumour
     this.#remove(rumour)
-    // What is suspected is no news later: it ends by itself.
+    // Suspicions expire on their own and are not worth resending.
     if (record.state === 'suspect') return
     this.#told = [record, ...this.#told.slice(0, toldMax - 1)]
     this.toldMs = nowMs

@@ -17,7 +17,7 @@ export interface Sending {
   readonly records?: readonly MemberRecord[]
 }
 
-/** Records that go over a link are told in packets of this size: what a network passes in one piece bounds datagrams only. */
+/** Packet size for records sent over a link, where the MTU does not apply. */
 const linkPacketBytesMax = 16_384
 
 /** Messages that rumours ride on. */
@@ -31,7 +31,7 @@ export interface LocalConfig {
   readonly share: Share
 }
 
-/** What every part of one member's core shares: who we are, whom we know, what time it is, what is to be done. */
+/** State shared by all parts of the SWIM core: our identity, the member table, the time and the pending effects. */
 export class Local {
   readonly id: NodeId
   readonly options: ResolvedSwimOptions
@@ -41,11 +41,11 @@ export class Local {
   readonly awareness = new Awareness()
   readonly rumours: Rumours
   readonly timers = new Timers()
-  /** Peers a link is up to. */
+  /** Peers to which a link is up. */
   readonly links = new Set<NodeId>()
   readonly introductions: Introductions
   nowMs = 0
-  /** News of members we knew, so far: what changed, and what more is testified. */
+  /** The running count of urgent rumours: changes and new accusations about known members. */
   newsCount = 0
   #effects: Effect[] = []
   readonly #rounds: GossipRounds
@@ -81,7 +81,7 @@ export class Local {
     return this.timers.at(this.nowMs + delayMs, act)
   }
 
-  /** False when our own datagrams do not pass: by option, or as it turned out. */
+  /** False if our datagrams are disabled or were found to be blocked. */
   get hasDatagrams(): boolean {
     return this.self.profile?.lanes === 'both'
   }
@@ -96,25 +96,25 @@ export class Local {
     return this.links.has(member.id) || this.takesDatagrams(member)
   }
 
-  /** Over the link if there is one: it may take longer, but arrives. */
+  /** Prefers the link, which may be slower than a datagram but is reliable. */
   sendSurely(to: NodeId, message: SwimMessage, records: readonly MemberRecord[] = []): void {
     this.send(to, message, this.links.has(to) ? { lane: 'link', records } : { records })
   }
 
-  /** Sends by datagram where that is possible, else by link; by neither it is not sent. */
+  /** Sends by datagram if possible, otherwise by link. Drops the packet if neither is available. */
   send(to: NodeId, message: SwimMessage, { lane, records = [] }: Sending = {}): void {
     const member = this.table.get(to)
     const best = lane ?? (this.takesDatagrams(member) ? 'datagram' : 'link')
     if (best === 'link' && !this.links.has(to)) return
     const { epoch, incarnation } = this.self
     const packet = { to, from: this.id, epoch, incarnation, message, records }
-    // What is told to who is perhaps gone counts as told, and nobody heard it; an ack is proof that somebody does.
+    // Do not waste rumour transmissions on a member that may be gone. An ack is safe, because its recipient has just pinged us.
     const isInVain = records.length > 0 && member !== undefined && member.state !== 'alive' && message.type !== 'ack'
     const carries = this.rumours.size > 0 && !isInVain && bearers.has(message.type)
     if (best === 'datagram' || carries) {
       let roomBytes = this.options.packetBytesMax - packetBytes(packet)
       if (best === 'datagram' && roomBytes < 0) {
-        // Records that do not fit are asked for where they are missed; a message that does not fit alone needs a link.
+        // Drop the records, which the recipient can pull later. A message that is still too large needs a link.
         packet.records = []
         roomBytes = this.options.packetBytesMax - packetBytes(packet)
         if (roomBytes < 0) return
@@ -125,7 +125,7 @@ export class Local {
     this.emit({ type: 'send', lane: best, address: member?.profile?.address ?? '', packet })
   }
 
-  /** Sends records in as many packets as they need; returns what the records weigh. */
+  /** Sends records in as many packets as they need. Returns the total size of the records. */
   sendAll(to: NodeId, message: SwimMessage, records: readonly MemberRecord[]): number {
     const lane: Lane = this.links.has(to) ? 'link' : 'datagram'
     const { packetBytesMax } = this.options
@@ -147,7 +147,7 @@ export class Local {
     return totalBytes
   }
 
-  /** Connects to this member and hangs up, to see what its machine says; nothing where it cannot be dialled. */
+  /** Requests a test connection to the member's host. Does nothing for a member without an address. */
   triage(member: MemberRecord, timeoutMs = this.options.pingTimeoutMaxMs): void {
     const address = addressOf(member)
     if (address !== undefined) this.emit({ type: 'triage', peer: member.id, address, timeoutMs })
@@ -160,7 +160,7 @@ export class Local {
     this.#rounds.hasten(pace)
   }
 
-  /** Distinct random members that pass; those we can reach without a relay. */
+  /** Up to `count` distinct random members that satisfy `passes` and are reachable without a relay. */
   someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[] {
     const chosen = new Map<NodeId, MemberRecord>()
     const fits = (member: MemberRecord): boolean =>

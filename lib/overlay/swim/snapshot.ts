@@ -4,7 +4,7 @@ import type { MemberRecord, MemberState } from './member.js'
 import { Roster } from './member-table.js'
 import type { Lanes } from './options.js'
 
-/** Who was in, as plain data to be kept on disk; the failed too, so that a restart does not forget to look for them (serf#333). */
+/** The member list as stored on disk. Includes failed members, so that a restarted node keeps trying them (serf#333). */
 export interface MemberSnapshot {
   readonly members: readonly KeptMember[]
 }
@@ -18,7 +18,7 @@ export interface KeptMember {
   readonly lanes: Lanes
   readonly meta: Uint8Array
   readonly profileVersion: number
-  /** Of the dead and the left: since when that is known, in milliseconds since 1970. */
+  /** When the member was first recorded as dead or left, in milliseconds since 1970. */
   readonly goneMs?: number | undefined
 }
 
@@ -54,14 +54,16 @@ export function snapshotOf(members: Iterable<MemberRecord>): MemberSnapshot {
   return { members: all }
 }
 
-/** Since when each of the gone is known to be, of those that are: a peer that starts every night would else count their day anew each time. */
+/**
+ * When each member was first recorded as gone. Without these times, a peer that restarts nightly would never expire a tombstone.
+ */
 export type GoneTimes = ReadonlyMap<NodeId, number>
 
 export function goneTimesOf({ members }: MemberSnapshot): GoneTimes {
   return new Map(members.flatMap(({ id, goneMs }) => (goneMs === undefined ? [] : [[id, goneMs]])))
 }
 
-/** With what was known before, and now for who is gone since. */
+/** Sets `goneMs` on dead and left members: the time from `before`, or else `wallMs`. */
 export function dated({ members }: MemberSnapshot, before: GoneTimes, wallMs: number): MemberSnapshot {
   return {
     members: members.map((member) =>
@@ -70,7 +72,7 @@ export function dated({ members }: MemberSnapshot, before: GoneTimes, wallMs: nu
   }
 }
 
-/** Without those who are gone for longer than members remember. */
+/** Drops the members that have been gone for `tombstoneMs` or longer. */
 export function stillRemembered({ members }: MemberSnapshot, wallMs: number, tombstoneMs: number): MemberSnapshot {
   return { members: members.filter(({ goneMs }) => goneMs === undefined || wallMs - goneMs < tombstoneMs) }
 }
@@ -80,7 +82,7 @@ export function readSnapshot(value: unknown): MemberSnapshot {
   return read(snapshot, value, 'members')
 }
 
-/** What a member starts from; those who left are not waited for. */
+/** Builds the initial roster from a snapshot. */
 export function rosterOf({ members }: MemberSnapshot): Roster {
   return new Roster(
     members.map(({ id, epoch, incarnation, state, address, lanes, meta, profileVersion }) => {

@@ -4,29 +4,30 @@ import { type ResolvedSwimOptions, suspicionBounds } from './options.js'
 
 /** Everything the end of a suspicion depends on. Times are this member's own. */
 export interface Case {
-  /** Testimony of members that are alive and to be believed. */
+  /** Accusations by live, credible members. */
   readonly credible: readonly Accusation[]
   /** Members alive or suspect, the suspect and ourselves included. */
   readonly members: number
-  /** When we first heard of it. */
+  /** When we learned of the suspicion. */
   readonly sinceMs: number
   /** When we first heard of a refusal. */
   readonly refusedMs: number | undefined
-  /** When its machine was last known to answer for it while it did not: in this suspicion, or one before. */
+  /** When the unresponsive member's host last accepted a connection, in this suspicion or an earlier one. */
   readonly degradedMs: number | undefined
-  /** When the member itself was last heard since then. */
+  /** When the suspect's last packet arrived during this suspicion. */
   readonly heardMs: number | undefined
   /** Our own health score, when nobody but us accuses; else 0. */
   readonly doubt: number
 }
 
 /**
- * When the suspect counts as dead; infinite while nobody who is to be believed accuses it.
+ * When the suspect counts as dead. Infinite while there is no credible accuser.
  *
- * - Two members whose connections were refused: after a short wait for a sign of life. One alone may stand behind a firewall.
- * - Its machine answers but it does not: it is paused, and silence is to be expected, up to `pauseToleranceMs`.
- * - Otherwise max − (max − min) · ln(C + 1) / ln(K + 1), C of the K confirmations that are hoped for; longer when our word is
- *   the only one and we have reason to doubt it.
+ * - Two members' connections were refused: after a short wait. A single refusal may come from a firewall.
+ * - The host accepts connections: the process is paused, and gets at least `pauseToleranceMs`.
+ * - Otherwise: after max − (max − min) · ln(C + 1) / ln(K + 1), with C of K expected confirmations.
+ *
+ * The last timeout grows if we are the only accuser and our health score is poor.
  * @see Lifeguard (arXiv 1707.00788) §IV-B
  */
 export function deadAtMs(facts: Case, options: ResolvedSwimOptions): number {
@@ -34,11 +35,11 @@ export function deadAtMs(facts: Case, options: ResolvedSwimOptions): number {
   if (credible.length === 0) return Number.POSITIVE_INFINITY
   const refusals = credible.filter(({ saw }) => saw === 'refused').length
   if (refusedMs !== undefined && (heardMs === undefined || heardMs < refusedMs) && refusals >= witnessesNeeded(members)) {
-    // Of two members one has only its own word: it asks it ten times.
+    // A group of two has no second witness, so wait ten times as long.
     return refusedMs + options.refusedWindowMs * (members <= 2 ? 10 : 1)
   }
   const { minMs, maxMs } = suspicionBounds(members, options)
-  // In a small group fewer can confirm; of two members nobody can.
+  // A small group has fewer members that can confirm, and a group of two has none.
   const hopedFor = Math.min(options.confirmations, members - 2)
   const confirmations = Math.min(hopedFor, credible.length - 1)
   const part = hopedFor <= 0 ? 1 : Math.log(confirmations + 1) / Math.log(hopedFor + 1)
@@ -46,12 +47,11 @@ export function deadAtMs(facts: Case, options: ResolvedSwimOptions): number {
   return degradedMs === undefined ? silentMs : Math.max(silentMs, degradedMs + options.pauseToleranceMs)
 }
 
-/** Credible accusers without whom a refusal, or someone's verdict, is one opinion. */
+/** The number of credible accusers needed to accept a refusal or another member's verdict. */
 export function witnessesNeeded(members: number): number {
   return members <= 2 ? 1 : 2
 }
 
-/** Accusers worth counting. */
 export function credibleOf(accusations: readonly Accusation[], isBelieved: (accuser: NodeId) => boolean): readonly Accusation[] {
   return accusations.filter(({ by }) => isBelieved(by))
 }

@@ -16,15 +16,15 @@ import type { Local } from './shared-state.js'
 import { credibleOf, deadAtMs, witnessesNeeded } from './suspicion.js'
 import type { Timer } from './timers.js'
 
-/** Accusers check again after this long, as long as the suspicion stands; one whose machine answers for it less often. */
+/** Intervals at which an accuser probes again: for a suspect, and for a degraded member. */
 const [recheckMs, recheckDegradedMs] = [500, 5000]
-/** Testimony that travels with a verdict: as much as it takes to be believed. */
+/** Accusations attached to a verdict: just enough for other members to accept it. */
 const proofs = 2
 
-/** Verdicts due within so long have a timer each; the others are looked through as often. */
+/** Verdicts due within this time get their own timer. A periodic scan covers the rest. */
 const soonMs = 1000
 
-/** Small, and in whole milliseconds, which take no room of their own: where half of a group is cut off, each of the other half holds one for each. */
+/** Kept small, with integer times that need no heap allocation. In a partition every member holds one per unreachable member. */
 interface Suspicion {
   sinceMs: number
   refusedMs: number | undefined
@@ -35,23 +35,23 @@ interface Suspicion {
 }
 
 export interface Judged {
-  /** A record of our own making, for our table and for everyone. */
+  /** Stores and spreads a record that this member produced. */
   readonly say: (record: MemberRecord) => void
-  /** The same, of what all others who heard the same testimony come to by themselves. */
+  /** Like `say`, for a verdict that other members reach on their own from the same accusations. */
   readonly conclude: (record: MemberRecord) => void
   /** Probe this member now. */
   readonly check: (id: NodeId, dial?: Dial) => void
 }
 
-/** Every suspicion this member knows of: who testifies, when it ends, and who is asked to look again meanwhile. */
+/** The open suspicions, with their accusers, deadlines and repeat probes. */
 export class Suspicions {
   readonly #local: Local
   readonly #judged: Judged
   readonly #open = new Map<NodeId, Suspicion>()
   #isWatching = false
-  /** Of those we accuse ourselves. */
+  /** Timers for probing the members that we accuse. */
   readonly #rechecks = new Map<NodeId, Timer>()
-  /** When a member's machine last answered for it; kept past the suspicion, for the next one. */
+  /** When each unresponsive member's host last accepted a connection. Carries over to the next suspicion. */
   readonly #degraded = new Map<NodeId, number>()
   readonly credibility = new Credibility()
   readonly dialability: Dialability
@@ -66,7 +66,7 @@ export class Suspicions {
     return this.#open.size
   }
 
-  /** Our own testimony: for everyone, and at once for those who watch the accused. */
+  /** Adds our own accusation, gossips it and sends it directly to the suspect's observers. */
   accuse(id: NodeId, saw: Seen): void {
     const held = this.#local.table.get(id)
     if (held === undefined || id === this.#local.id || held.state === 'left' || held.state === 'dead') return
@@ -86,28 +86,28 @@ export class Suspicions {
     if (held !== undefined && this.#isTelling(held)) this.accuse(id, 'refused')
   }
 
-  /** The table now holds this member as suspect, or holds more testimony. */
+  /** Call when a member becomes suspect or gains an accusation. */
   update(member: MemberRecord): void {
     const { nowMs, id: own, options, table } = this.#local
     let suspicion = this.#open.get(member.id)
     if (suspicion === undefined) {
       suspicion = { sinceMs: Math.trunc(nowMs), refusedMs: undefined, heardMs: undefined, dueMs: 0, verdict: undefined }
       this.#open.set(member.id, suspicion)
-      // Whoever holds a link to the accused lets it know at once, so that it can object in time; one that is only stopped has time.
+      // Notify a linked suspect at once, so that it can refute in time. A degraded member has time to spare.
       if (this.#local.links.has(member.id) && !isDegraded(member))
         this.#local.sendSurely(member.id, { type: 'gossip' }, [inShort(member)])
     }
     if (isDegraded(member) && !this.#isDegradedLately(member.id)) this.#degraded.set(member.id, nowMs)
     if (member.accusations.some(({ saw }) => saw === 'refused')) suspicion.refusedMs ??= Math.trunc(nowMs)
-    // Where many fall silent at once, those who would watch are silent too: the next that live take their place.
+    // Count only live predecessors, because a mass failure takes out the usual observers too.
     const isWatcher = table.predecessors(member.id, options.observers, isAlive).some(({ id }) => id === own)
-    // A second refusal decides: it need not wait until no ping was answered.
+    // A second refusal is decisive, so dial without waiting for the ping to time out.
     if (isWatcher && !member.accusations.some(({ by }) => by === own))
       this.#judged.check(member.id, this.#isRefusing(member) ? 'at once' : 'unheard')
     this.#weigh(member.id, suspicion)
   }
 
-  /** The member lives, left, or is dead: nothing is open about it any more. */
+  /** Closes the suspicion of a member that refuted it, left or died. */
   close(held: MemberRecord, next: MemberRecord): void {
     const suspicion = this.#open.get(held.id)
     if (suspicion === undefined) return
@@ -115,7 +115,7 @@ export class Suspicions {
     if (next.state !== 'alive' || next.epoch !== held.epoch) return
     for (const { by, saw } of held.accusations) {
       if (saw === 'refused' && by === this.#local.id) this.dialability.refuted(held.id)
-      // Who saw a stopped process, or one that was just starting, saw right.
+      // An accuser that saw a paused or starting process was not wrong.
       if (saw !== 'silent') continue
       if (by === this.#local.id) this.#local.awareness.add(1)
       else this.credibility.refuted(by, held.id, this.#local.nowMs)
@@ -130,18 +130,18 @@ export class Suspicions {
     this.#weigh(id, suspicion)
   }
 
-  /** What is testified in both, as `mergeAccusations`. */
+  /** `mergeAccusations` with this member's view of credibility. */
   together(held: readonly Accusation[], more: readonly Accusation[]): readonly Accusation[] {
     return mergeAccusations(held, more, this.#isBelieved)
   }
 
-  /** The testimony that travels with a verdict when enough believable members stand behind it; else undefined. */
+  /** The accusations to attach to a verdict, or undefined if too few are credible. */
   proofOf(accusations: readonly Accusation[]): readonly Accusation[] | undefined {
     const credible = this.#credible(accusations)
     return credible.length >= witnessesNeeded(this.#local.table.hereCount) ? credible.slice(0, proofs) : undefined
   }
 
-  /** Time that passed while we stood still does not count against anyone. */
+  /** Extends all suspicions by the length of a local stall. */
   postpone(byMs: number): void {
     const wholeMs = Math.trunc(byMs)
     for (const suspicion of this.#open.values()) {
@@ -152,9 +152,9 @@ export class Suspicions {
     for (const [id, atMs] of this.#degraded) this.#degraded.set(id, atMs + byMs)
   }
 
-  /** All suspicions begin anew: we were away, and did not hear the objections. */
+  /** Restarts all suspicions after this host slept, because it may have missed refutations. */
   restart(): void {
-    // A copy: each begins anew at the end of the same map.
+    // Iterate over a copy, because `update` appends to the same map.
     for (const [id, suspicion] of [...this.#open]) {
       this.#forget(id, suspicion)
       const member = this.#local.table.get(id)
@@ -169,15 +169,15 @@ export class Suspicions {
     this.dialability.prune()
   }
 
-  /** Sees to it that the verdict is looked at when it is due, given what is known by now. */
+  /** Schedules the verdict according to the current evidence. */
   #weigh(id: NodeId, suspicion: Suspicion): void {
     const { nowMs, options, timers } = this.#local
     const member = this.#local.table.get(id)
     if (member === undefined) return
     const atMs = this.#deadAtMs(member, suspicion)
-    // Even a verdict that is due now waits for the timer, which knows whether we are late ourselves.
+    // Even an overdue verdict goes through a timer, because timers compensate for local stalls.
     const lookMs = Math.ceil(Number.isFinite(atMs) ? Math.max(atMs, nowMs) : nowMs + options.probeIntervalMs)
-    // An earlier look finds out that it is early, and looks again.
+    // Keep an earlier timer, which reschedules itself when it fires.
     if (suspicion.verdict?.act !== undefined && suspicion.verdict.dueMs <= lookMs) return
     timers.cancel(suspicion.verdict)
     const isSoon = lookMs - nowMs <= soonMs
@@ -186,7 +186,7 @@ export class Suspicions {
     if (!isSoon) this.#watch()
   }
 
-  /** Finds those that are due soon, while there are any. */
+  /** While suspicions are open, scans periodically for verdicts that are due soon. */
   #watch(): void {
     if (this.#isWatching) return
     this.#isWatching = true
@@ -199,7 +199,7 @@ export class Suspicions {
     })
   }
 
-  // One for all: thousands may be suspected at once.
+  // All timers share this callback, because thousands of members may be suspect at once.
   readonly #judge = (_: number, id: NodeId): void => {
     const [member, suspicion] = [this.#local.table.get(id), this.#open.get(id)]
     if (member?.state !== 'suspect' || suspicion === undefined) return
@@ -231,7 +231,8 @@ export class Suspicions {
     timers.cancel(this.#rechecks.get(id))
     const member = table.get(id)
     const isSpared = member !== undefined && isDegraded(member)
-    // Of many who miss it those do whose testimony goes round: what is stopped will say so itself, what is overloaded needs no more to read.
+    // Only the accusers in the record probe a degraded member again. A paused process refutes when it resumes, and an overloaded
+    // process needs no more traffic.
     if (isSpared && !member.accusations.some(({ by }) => by === own)) return
     this.#rechecks.set(id, timers.at(nowMs + (isSpared ? recheckDegradedMs : recheckMs), this.#check, id))
   }
@@ -242,7 +243,7 @@ export class Suspicions {
     if (member?.state !== 'suspect') return
     const records = [inShort(member)]
     const { observers } = options
-    // Those before it on the ring watch it; those after it hold its own links, also where nobody can dial it.
+    // Predecessors observe the suspect. Successors have the links that the suspect dialled, even if it cannot be dialled itself.
     for (const { id: observer } of [...table.predecessors(id, observers, isAlive), ...table.successors(id, observers, isAlive)])
       if (observer !== own) this.#local.send(observer, { type: 'gossip' }, { records })
   }
@@ -251,21 +252,21 @@ export class Suspicions {
     return credibleOf(accusations, this.#isBelieved)
   }
 
-  // neo4j#5667: who is suspect or dead itself accuses nobody.
+  // Accusations by suspect or dead members do not count (neo4j#5667).
   readonly #isBelieved = (accuser: NodeId): boolean => {
     const { id: own, table, nowMs } = this.#local
     return accuser === own || (table.get(accuser)?.state === 'alive' && !this.credibility.isIgnored(accuser, nowMs))
   }
 
   /**
-   * Does a refusal say that its process is gone? Where it took our connections before, or those of somebody who is refused now: a group that
-   * has just formed need not have tried every address.
+   * Whether a refusal indicates a dead process: the member accepted our connections before, or another member reports a refusal.
+   * The second case covers a new group, where not every address has been tested.
    */
   #isTelling(member: MemberRecord): boolean {
     return this.dialability.isDialable(member.id) || this.#isRefusing(member)
   }
 
-  /** By the word of another who is to be believed. */
+  /** Whether another credible member reports a refused connection. */
   #isRefusing({ accusations }: MemberRecord): boolean {
     const { id: own } = this.#local
     return this.#credible(accusations).some(({ by, saw }) => saw === 'refused' && by !== own)
@@ -274,7 +275,7 @@ export class Suspicions {
   #isDegradedLately(id: NodeId): boolean {
     const atMs = this.#degraded.get(id)
     const open = this.#open.get(id)
-    // One pause is one pause: what began in this suspicion is not begun again by more testimony.
+    // Further accusations within one suspicion do not restart the pause tolerance.
     return atMs !== undefined && open !== undefined && atMs >= open.sinceMs
   }
 }

@@ -43,7 +43,7 @@ export function encodePacket(packet: Packet): Uint8Array {
   return writer.bytes
 }
 
-/** Reads what may come from anybody. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+/** Decodes an untrusted packet. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function decodePacket(bytes: Uint8Array): Packet {
   const reader = new ByteReader(bytes)
   const spoken = reader.u8('swim.version')
@@ -161,7 +161,7 @@ function readBrief(reader: ByteReader, path: string): { readonly brief: Brief; r
 
 function writeRecord(writer: ByteWriter, record: MemberRecord): void {
   const { profile, accusations } = record
-  // A profile goes with its own version; we may hold one that is behind the word on its member.
+  // Write the profile's own version, which may lag the version in the record.
   const brief = profile === undefined ? record : { ...record, profileVersion: profile.version }
   writeBrief(writer, brief, (profile === undefined ? 0 : hasProfileBit) | (accusations.length << 3))
   for (const { by, saw } of accusations) {
@@ -197,7 +197,7 @@ function readProfile(reader: ByteReader, profileVersion: number, path: string): 
   const lanes = (reader.u8(`${path}.lanes`) & isStreamBit) === 0 ? 'both' : 'stream'
   const addressBytes = atMost(addressBytesMax, reader.u16(`${path}.address`), `${path}.address`)
   const address = Buffer.from(reader.raw(addressBytes, `${path}.address`)).toString()
-  // What is no text would be longer when it is passed on, and nobody could read the packet it is in.
+  // Invalid UTF-8 would grow when re-encoded, and make the relayed packet unreadable.
   const isText = Buffer.byteLength(address) === addressBytes
   if (!isText || (address !== '' && parseHostPort(address) === undefined))
     throw badMessage(`${path}.address`, 'host:port', address)

@@ -24,23 +24,23 @@ import { Local } from './shared-state.js'
 import { type MemberSnapshot, snapshotOf } from './snapshot.js'
 import type { Timer } from './timers.js'
 
-/** A timer this late means that we stood still, and that what would have changed its mind lies unread in a socket. */
+/** A timer this late means that the process stalled. The reply that would cancel the timer may be unread in a socket. */
 const lateMs = 50
-/** What everything under way is given after that, to read it. */
+/** Extra time after a stall for reading pending packets. */
 const graceMs = 100
-/** Tries to get in touch while nobody was heard yet. */
+/** Interval and fan-out of contact attempts until the first packet arrives. */
 const knockMs = 500
 const knocks = 3
-/** A host that did not ask within this long knows us from before, or is busy. */
+/** How long to wait for a seed's sync request. A seed that sends none already knows us, or is busy. */
 const hostMs = 250
 /** The group as a whole tries each of its dead about once in this time. */
 const healMs = 1000
-/** Of the tries by datagram those that dial besides: it costs more, and few have to get through. */
+/** The share of pings to dead members that also dial. Dials cost more, and only a few need to succeed. */
 const healDialShare = 0.25
 const housekeepingMs = 30_000
-/** Records in one answer that are still worth spreading as news. */
+/** The records of a reply are spread as rumours only up to this count. */
 const newsMax = 8
-/** Profiles asked for at once; tables that are compared bring the others. */
+/** Profiles pulled at once. Anti-entropy fetches the rest. */
 const profilesMax = 100
 
 export interface SwimConfig {
@@ -51,9 +51,9 @@ export interface SwimConfig {
   readonly meta?: Uint8Array
   readonly options: ResolvedSwimOptions
   readonly random: Random
-  /** Who was in when this process last ran, or nobody. */
+  /** The members known when this process last ran. Default: none. */
   readonly roster?: Roster
-  /** Where many members live in one process. Default: each keeps its own. */
+  /** Interns records when many members run in one process. Default: no sharing. */
   readonly share?: Share
 }
 
@@ -62,12 +62,11 @@ export interface MemberView {
   readonly id: NodeId
   readonly epoch: number
   readonly incarnation: number
-  /** `degraded`: its machine answers but it does not, or it comes and goes; nothing new should be placed on it. */
+  /** `degraded` means unresponsive on a reachable host, or flapping. Such a member should get no new work. */
   readonly state: 'alive' | 'degraded' | 'suspect' | 'dead' | 'left'
   readonly address: string | undefined
   readonly lanes: Lanes | undefined
   readonly meta: Uint8Array
-  /** Who testified against it. */
   readonly accusers: readonly NodeId[]
 }
 
@@ -81,16 +80,16 @@ export class SwimCore {
   readonly #prober: Prober
   readonly #ledger: Ledger
   readonly #sync: Sync
-  /** The roster already holds us as we are: nobody needs to be told. */
+  /** The roster already has our current epoch, so no announcement is needed. */
   readonly #isKnown: boolean
-  /** The roster holds no former life of ours either. */
+  /** The roster has no record of this member from any epoch. */
   readonly #isNew: boolean
-  /** Of a former life: nobody knows since when. */
+  /** Tombstones from the previous run, whose age the core does not know. */
   readonly #gone: readonly MemberRecord[]
   readonly #heard = new Map<NodeId, number>()
   #isStarted = false
   #nextKnock: Timer | undefined
-  /** The next try to reach one of the dead, and how many there were when it was planned. */
+  /** The timer for the next attempt to reach a dead member, and the dead count when it was set. */
   #nextHeal: Timer | undefined
   #healsFor = 0
   #wasHeard = false
@@ -124,7 +123,7 @@ export class SwimCore {
     return this.#local.id
   }
 
-  /** 0 healthy, 8 hardly able to hear. */
+  /** The Lifeguard health score, from 0 (healthy) to 8. */
   get healthScore(): number {
     return this.#local.awareness.score
   }
@@ -133,7 +132,7 @@ export class SwimCore {
     return this.#prober.coordinate
   }
 
-  /** Where a member stood when it last answered us. */
+  /** The coordinate from the member's last timed ack. */
   coordinateOf(id: NodeId): Coordinate | undefined {
     return this.#prober.coordinateOf(id)
   }
@@ -143,12 +142,12 @@ export class SwimCore {
     return this.#local.table.hereCount
   }
 
-  /** Members known, the dead and the left that are not forgotten yet among them. */
+  /** All known members, tombstones included. */
   get knownCount(): number {
     return this.#local.table.size
   }
 
-  /** Equal on two members that know the same of those who are here. */
+  /** A hash that is equal on members that agree about all alive and suspect members. */
   get digest(): number {
     return this.#local.table.digest
   }
@@ -158,7 +157,7 @@ export class SwimCore {
     return { rumours: this.#local.rumours.size, suspicions: this.#ledger.suspicions.size, probes: this.#prober.underWay }
   }
 
-  /** Questions for all we know that were left for their next time: too much was asked at once. */
+  /** Sync requests left unanswered because the budget was exhausted. */
   get leftOpen(): number {
     return this.#sync.leftOpen
   }
@@ -168,7 +167,7 @@ export class SwimCore {
     return this.#heard.get(id)
   }
 
-  /** A member that stops answering the group is not held alive for longer than about this; while the group forms, for some seconds more. */
+  /** The approximate time until an unresponsive member is suspected. Detection takes a few seconds more while the group forms. */
   get noticeMs(): number {
     return this.#local.awareness.scale(2 * this.#local.options.probeIntervalMs)
   }
@@ -190,7 +189,7 @@ export class SwimCore {
     return snapshotOf(this.#local.table)
   }
 
-  /** Begins probing; calls on members known from a former life. */
+  /** Starts probing and contacts the members known from the previous run. */
   start(nowMs: number): Effect[] {
     assert(!this.#isStarted, 'a core starts once')
     this.#isStarted = true
@@ -205,7 +204,7 @@ export class SwimCore {
     })
   }
 
-  /** Runs what is due. Late, it runs nothing yet: see `#catchUp`. */
+  /** Runs the due timers. A late tick postpones them instead: see `#catchUp`. */
   tick(nowMs: number): Effect[] {
     return this.#at(nowMs, () => {
       const { timers } = this.#local
@@ -217,7 +216,7 @@ export class SwimCore {
     })
   }
 
-  /** Takes a packet; one that is not for us, or from who is not in any more, is passed over. */
+  /** Handles a packet. Ignores packets for another member and packets from removed members. */
   receive(nowMs: number, packet: Packet, lane: Lane): Effect[] {
     return this.#at(nowMs, () => {
       const { from, to, records, message } = packet
@@ -234,7 +233,10 @@ export class SwimCore {
     })
   }
 
-  /** Takes what links and dials showed of a peer. @param dialledAt where it took our connection, if the link that is up is one that we dialled */
+  /**
+   * Handles evidence about a peer from links and dials.
+   * @param dialledAt the peer's address, if we dialled the new link
+   */
   evidence(nowMs: number, peer: NodeId, saw: PeerEvidence, dialledAt?: string): Effect[] {
     return this.#at(nowMs, () => {
       if (peer === this.#local.id) return
@@ -258,38 +260,38 @@ export class SwimCore {
         introductions.went(peer)
         dialability.linkEnded(peer)
         if (saw === 'closed' || held?.profile === undefined || !isHere(held)) return
-        // The process may be gone, or only the connection: connecting again tells within milliseconds. Where no datagram passes, nobody
-        // else may have a way to it: then this is the only time that anybody looks.
+        // A new connection shows within milliseconds whether the process died or only the link. Without datagrams, no other
+        // member may be able to check.
         this.#local.triage(held)
         this.#prober.check(peer)
         return
       }
       this.#prober.onTriage(peer, saw)
       if (saw === 'accepting') dialability.accepted(peer)
-      // A process that died has lost its links first; one that only dials out refuses everybody.
+      // Ignore a refusal while a link is up. A dead process has no links, and a peer that only dials out always refuses.
       if (saw === 'refused' && !links.has(peer)) suspicions.refused(peer)
     })
   }
 
-  /** Calls on members somebody named; for those without a link the address is taken from what is known of them. */
+  /** Sends sync requests to these members, over a link or to their known address. */
   join(nowMs: number, peers: readonly NodeId[]): Effect[] {
     return this.#at(nowMs, () => {
       for (const peer of peers) this.#sync.ask(peer)
     })
   }
 
-  /** Says goodbye; keep ticking until it has gone round (about a second). */
+  /** Announces that we leave. Keep ticking for about a second while the rumour spreads. */
   leave(nowMs: number): Effect[] {
     return this.#at(nowMs, () => this.#ledger.leave())
   }
 
-  /** Changes what we say of ourselves. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
+  /** Changes our profile. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
   update(nowMs: number, change: ProfileChange): Effect[] {
     checkMeta(change.meta ?? new Uint8Array())
     return this.#at(nowMs, () => this.#change(change))
   }
 
-  /** The host slept, or its wall clock was set: what we knew is old, and it is our own doing. Nobody is accused. */
+  /** Call after the host slept or its wall clock jumped. Refreshes our stale view without accusing any member. */
   woke(nowMs: number): Effect[] {
     return this.#at(nowMs, () => {
       this.#prober.reset()
@@ -300,7 +302,10 @@ export class SwimCore {
     })
   }
 
-  /** Forgets members that were removed from the cluster, and takes nothing from or about them while they are named. @param ids all there are */
+  /**
+   * Forgets removed members, and ignores their packets and records while they are listed.
+   * @param ids the complete list of removed members
+   */
   remove(nowMs: number, ids: readonly NodeId[]): Effect[] {
     return this.#at(nowMs, () => {
       const { removed } = this.#ledger
@@ -310,7 +315,7 @@ export class SwimCore {
     })
   }
 
-  /** Whom we come to as a stranger asks who we are, and tells us all the rest: asking as well would have us told everything twice. */
+  /** Waits for the seed to start the sync. If both sides started one, we would receive every record twice. */
   #awaitHost(peer: NodeId): void {
     this.#local.after(hostMs, () => {
       if (this.#local.table.size === 1) this.#sync.ask(peer)
@@ -323,8 +328,8 @@ export class SwimCore {
   }
 
   /**
-   * Everything under way gets the time back in which we stood still, and a grace to read. Whatever comes first after that, a tick or a packet:
-   * what begins with it begins now.
+   * After a stall, extends all deadlines by the stall plus a grace period. Runs before every input, so that timers which the
+   * input starts are not extended.
    */
   #catchUp(nowMs: number): void {
     const { timers, awareness } = this.#local
@@ -341,15 +346,14 @@ export class SwimCore {
     this.#local.nowMs = Math.max(nowMs, this.#local.nowMs)
     act()
     this.#ledger.neighbours.settle()
-    // Nobody wakes for the dead while there are none; when half of a group is lost they are soon due more often.
+    // The timer is off while no member is dead. Reschedule when the dead count doubles, because attempts are then due more often.
     if (this.#local.table.deadCount > 2 * this.#healsFor) this.#healLater()
     return this.#local.takeEffects()
   }
 
   /**
-   * While members keep coming, each is introduced to all by the one that holds a link to it, who sees its process die. Probes would wake
-   * all of them for little, while being woken is most of what a group pays that forms on one machine. Past in groups of up to six, whose
-   * ring never waits.
+   * Probing waits while members keep joining, because wake-ups dominate the cost of forming a group on one host. Each newcomer's
+   * seed has a link to it and notices a crash. Groups of up to six never wait.
    */
   get #quietUntilMs(): number {
     return this.#local.introductions.reachAll ? this.#ledger.neighbours.settledMs : Number.NEGATIVE_INFINITY
@@ -370,10 +374,10 @@ export class SwimCore {
     }
   }
 
-  /** What the sender's own numbers say; false when its message is not worth an answer. */
+  /** Checks the sender's epoch and incarnation. Returns false if the message should be ignored. */
   #hear({ from, epoch, incarnation, message }: Packet): boolean {
     const held = this.#local.table.get(from)
-    // Senders that were made up leave nothing behind.
+    // Keep no state for unknown senders, whose ids may be invented.
     if (held !== undefined) this.#heard.set(from, Math.trunc(this.#local.nowMs))
     if (held === undefined || epoch > held.epoch) {
       this.#sync.pullMissed(from, [from])
@@ -385,7 +389,7 @@ export class SwimCore {
       return false
     }
     if (incarnation > held.incarnation && (held.state === 'suspect' || held.state === 'dead')) {
-      // The packet itself refutes what is said of its sender. A newer profile, if there is one, comes as news or shows in the digest.
+      // The higher incarnation refutes the accusation. Any newer profile arrives by rumour or by anti-entropy.
       const { profileVersion } = held
       const alive: MemberRecord = {
         id: from,
@@ -441,7 +445,7 @@ export class SwimCore {
     }
   }
 
-  /** Records that came in short about someone whose profile we lack, or hold an older one of. */
+  /** Pulls the profiles that are missing or outdated for the members in these records. */
   #pullUnknownProfiles(from: NodeId, records: readonly MemberRecord[]): void {
     const wanted: NodeId[] = []
     for (const { id, state } of records) {
@@ -453,7 +457,7 @@ export class SwimCore {
     if (wanted.length > 0) this.#sync.pullMissed(from, wanted.slice(0, profilesMax))
   }
 
-  /** Calls on a few until somebody answers: after a restart, or a long sleep. */
+  /** Contacts a few members at a time until one answers. Used after a restart or a long sleep. */
   #knock(): void {
     this.#local.timers.cancel(this.#nextKnock)
     if (this.#wasHeard || this.#ledger.isLeaving) return
@@ -471,7 +475,7 @@ export class SwimCore {
     this.#nextHeal = this.#local.after(turnMs * (0.5 + random()), () => this.#heal())
   }
 
-  /** Pings one of the dead: a partition that healed, a machine that came back. */
+  /** Pings a random dead member, in case a partition healed or its host came back. */
   #heal(): void {
     const { table, random } = this.#local
     const lost = table.random(random, ({ state, profile }) => state === 'dead' && profile !== undefined)
@@ -483,7 +487,7 @@ export class SwimCore {
     const { table, links, random } = this.#local
     const isReached = this.#local.reaches(lost)
     if (isReached) this.#local.send(lost.id, { type: 'ping', seq: 0, digest: table.digest }, { records: [inShort(lost)] })
-    // That it took datagrams when it was last heard says nothing of today: a firewall may have come between.
+    // Sometimes dial as well, because a firewall may have started to block the member's datagrams.
     if (links.has(lost.id) || (isReached && random() >= healDialShare)) return
     const [peer, address] = [lost.id, addressOf(lost)]
     if (address !== undefined) this.#local.emit({ type: 'connect', peer, address })
@@ -494,7 +498,7 @@ export class SwimCore {
     for (const id of this.#heard.keys()) if (this.#local.table.get(id) === undefined) this.#heard.delete(id)
     this.#ledger.prune(this.#local.nowMs)
     this.#sync.prune(this.#local.nowMs)
-    // What waits to ride on a ping: there is nobody any more who gets one.
+    // A lone member sends no pings that could carry the queued rumours.
     if (this.#local.table.hereCount === 1 && !this.#ledger.isLeaving) this.#local.rumours.clear()
     for (const peer of this.#local.links) this.#ledger.suspicions.dialability.look(peer)
     this.#local.after(housekeepingMs, () => this.#housekeep())

@@ -13,7 +13,7 @@ import { decodePacket, encodePacket } from './swim-codec.js'
 import { type MemberView, SwimCore } from './swim-core.js'
 import type { Triage } from './tcp-triage.js'
 
-/** Links as members use them; `LinkPool` is one. */
+/** The part of `LinkPool` that SWIM uses. */
 export interface SwimLinks {
   /** False when there is no link, or it is congested. */
   send(node: string, channel: 'swim', message: Uint8Array): boolean
@@ -23,10 +23,10 @@ export interface SwimLinks {
   observe(observer: (event: LinkEvent) => void): () => void
 }
 
-/** Sealed datagrams as members use them; `DatagramLane` is one. */
+/** The part of `DatagramLane` that SWIM uses. */
 export interface SwimDatagrams {
   readonly payloadMaxBytes: number
-  /** False when it went nowhere: it could not be sealed, or its address is not reached from here. */
+  /** Returns false if the packet could not be sealed or the address is unreachable from here. */
   send(address: string, payload: Uint8Array): boolean
   onPacket(listener: (packet: { readonly sender: string; readonly payload: Uint8Array }) => void): void
 }
@@ -39,26 +39,26 @@ export interface SwimRunnerOptions {
   /** At most 512 bytes for whoever reads `MemberView.meta`. */
   readonly meta?: Uint8Array
   readonly links: SwimLinks
-  /** Without it everything rides the links, and only neighbours are probed. */
+  /** If absent, all packets use links and only neighbours are probed. */
   readonly datagrams?: SwimDatagrams | undefined
   readonly triage: Triage
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
   readonly swim?: SwimOptions
-  /** Who was in when this process last ran. */
+  /** The members known when this process last ran. */
   readonly snapshot?: MemberSnapshot | undefined
 }
 
-/** Who is in, who is alive. Level-triggered: a call of `watch`'s listener says that it is time to look again. */
+/** The members and their states. Level-triggered: a `watch` event is a signal to read the state again. */
 export interface Membership {
   members(): MemberView[]
   member(node: string): MemberView | undefined
-  /** Returns the function that ends it. */
+  /** Returns a function that unsubscribes. */
   watch(changed: (event: SwimEvent) => void): () => void
-  /** What somebody else learned of a peer: counts as our own observation. @param dialledAt as `Link.dialledAt`, for `linked` */
+  /** Adds another component's observation of a peer as our own. @param dialledAt as `Link.dialledAt`, for `linked` */
   evidence(node: string, saw: PeerEvidence, dialledAt?: string): void
-  /** Says goodbye, so that nobody suspects us. Resolves when it has gone round. */
+  /** Announces that we leave, so that no member suspects us. Resolves when the rumour has had time to spread. */
   leave(): Promise<void>
 }
 
@@ -74,30 +74,30 @@ export interface SwimCounters {
   readonly malformed: number
   /** Packets whose sender was not who the link or the seal proved it to be. */
   readonly impostors: number
-  /** Times somebody claimed a later start of this member, and it claimed one above that. */
+  /** How often this member raised its epoch above an epoch reported for it. */
   readonly outbid: number
   /** 1 while our datagrams do not pass. */
   readonly isStreamOnly: number
 }
 
 const user = 'swim'
-/** What a link's end says of the peer, other than that there was one. */
+/** Maps the way a link ended to evidence about the peer. All other endings count as `closed`. */
 const endings: { readonly [evidence in Evidence]?: PeerEvidence } = { reset: 'reset', silent: 'expired' }
-/** Lost members a link is tried to at once; for the next one the oldest is given up. */
+/** Dead members dialled at once. Beyond this limit the oldest attempt is abandoned. */
 const soughtMax = 8
 /** Two rounds of gossip: six others know by then, and pass it on. */
 const farewellMs = 250
-/** The wall clock running ahead of ours by so much means that the host slept, or that somebody set it; either way we look afresh. */
+/** A forward jump of the wall clock by this much means that the host slept or the clock was set. Both trigger a refresh. */
 const sleptMs = 5000
 
-/** The core against a clock, links and datagrams. */
+/** Runs the SWIM core with a clock, links and datagrams. */
 export class SwimRunner implements Membership, AsyncDisposable {
   readonly core: SwimCore
   readonly #o: SwimRunnerOptions
   readonly #watchers = new Set<(event: SwimEvent) => void>()
-  /** Peers links are held to, or tried, for the sake of membership. */
+  /** Peers to which membership keeps or attempts a link. */
   readonly #kept = new Set<string>()
-  /** Those of them that are only tried, the oldest first. */
+  /** The dead members among `#kept`, oldest first. */
   readonly #sought = new Set<string>()
   readonly #count = {
     datagrams: 0,
@@ -184,12 +184,12 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.#run((nowMs) => this.core.evidence(nowMs, node as NodeId, saw, dialledAt))
   }
 
-  /** This peer is to be found elsewhere from now on. */
+  /** Publishes a new address for this member. */
   moved(address: string): void {
     this.#run((nowMs) => this.core.update(nowMs, { address }))
   }
 
-  /** Nodes that were removed from the cluster: nothing is heard from or of them again. */
+  /** Sets the nodes removed from the cluster. Packets from them and records about them are ignored. */
   remove(nodes: readonly string[]): void {
     this.#run((nowMs) => this.core.remove(nowMs, nodes as readonly NodeId[]))
   }
@@ -201,7 +201,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
     await new Promise<void>((resolve) => this.#o.clock.after(farewellMs, resolve))
   }
 
-  /** Falls silent; others will suspect us unless we left before. Any number of times. */
+  /** Stops at once. Other members will suspect us unless `leave` ran first. Idempotent. */
   stop(): void {
     if (this.#phase !== 'running') return
     this.#phase = 'stopped'
@@ -303,7 +303,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.#o.links.release(peer, user)
   }
 
-  /** Tries a lost member until the neighbours are told anew. However many are lost, or made up, few are tried at once. */
+  /** Dials a dead member until the neighbours next change. At most `soughtMax` members are dialled at once. */
   #seek(peer: string, address: string): void {
     if (this.#kept.has(peer)) return
     this.#sought.add(peer)
@@ -315,7 +315,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
   #send({ lane, address, packet }: Extract<Effect, { type: 'send' }>): void {
     const bytes = encodePacket(packet)
     const { links, datagrams } = this.#o
-    // What cannot be sealed yet goes over the link, if there is one.
+    // Fall back to the link if the datagram cannot be sent, for example before a key is known.
     const isDatagram = lane === 'datagram' && datagrams !== undefined && address !== '' && datagrams.send(address, bytes)
     if (!isDatagram && !links.send(packet.to, 'swim', bytes)) {
       this.#count.unsent++

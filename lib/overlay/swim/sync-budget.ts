@@ -1,44 +1,42 @@
 import type { NodeId } from '../../base/ids.js'
 
 /**
- * What answers may weigh: so much at once, and so much a millisecond. At once that is all of 10,000 members twenty times over; of a hundred,
- * more often than there are members to ask. Thousands that come in together are answered one after another: who was not asks again
- * with one of the next pings.
+ * A token bucket for sync replies. The burst covers twenty full tables of 10,000 members, or every member of a group of a
+ * hundred. When thousands join together, unanswered members ask again after a later ping.
  */
 const burstBytes = 4 * 1024 * 1024
 const bytesPerMs = 8 * 1024
-/** Who was not answered and does not ask again within one to two of these waits no more. */
+/** An unanswered requester loses its place unless it asks again within one to two windows. */
 const windowMs = 1_000
-/** So many askers are kept count of; of more it is as if they had had nothing. */
+/** Requesters tracked. Further requesters are treated as having received nothing. */
 const askersMax = 16 * 1024
 
 /**
- * Who is answered when too many ask. While half of the purse is left, everybody is; the other half is for those whose turn it is among
- * all that wait. So no asker, nor any number of them, keeps the others from being answered; and since the purse fills up again
- * meanwhile, nothing of it is lost.
+ * Decides which sync requests are answered under load. While half the budget is left, all are answered. Below that, waiting
+ * requesters take turns, so none can starve the others. The budget keeps refilling meanwhile.
  *
- * Turns are by start-time fair queueing (Goyal 1997): the clock of bytes stands where the last answer began; what an asker was given
- * counts from there on, and the next answer begins where that ends.
+ * Turns follow start-time fair queueing (Goyal 1997). The virtual clock counts bytes and equals the start tag of the last reply.
+ * A requester's next reply starts at the finish tag of its previous reply.
  */
 export class SyncBudget {
   #leftBytes = burstBytes
   #filledMs = 0
   #windowEndMs = Number.NEGATIVE_INFINITY
   #clockBytes = 0
-  /** Where each asker's last answer ends, if that is ahead of the clock. */
+  /** Each requester's finish tag, if it is ahead of the virtual clock. */
   readonly #ends = new Map<NodeId, number>()
-  /** Where the answer of each begins that was not answered, in this window and in the one before. */
+  /** The start tags of unanswered requesters, in this window and the previous window. */
   #waiting = new Map<NodeId, number>()
   #waitingBefore = new Map<NodeId, number>()
-  /** The least of those; undefined: to be looked up. Answers are what makes it unknown, and those are limited. */
+  /** The cached lowest start tag. Replies invalidate the cache, and they are rate limited. */
   #first: number | undefined
-  /** Questions that were left for later because too much was asked. */
+  /** Requests left unanswered because the budget was exhausted. */
   leftOpen = 0
 
-  /** One answer may go over what is left, however large it is: else a large group would never be told. */
+  /** One reply may overdraw the budget by any amount. Otherwise a very large table could never be sent. */
   mayAnswer(asker: NodeId, nowMs: number): boolean {
     const hasPlenty = this.hasPlenty(nowMs)
-    // Whoever waits keeps its place, before all that come to the same one later.
+    // A waiting requester keeps its start tag, and so stays ahead of later arrivals.
     const begins = this.#waiting.get(asker) ?? this.#waitingBefore.get(asker) ?? this.#beginOf(asker)
     if (hasPlenty || (this.#leftBytes > 0 && begins <= this.#firstWaiting())) {
       const [waited, waitedBefore] = [this.#waiting.delete(asker), this.#waitingBefore.delete(asker)]
@@ -53,7 +51,7 @@ export class SyncBudget {
     return false
   }
 
-  /** An answer that might be given was given. */
+  /** Charges a reply that `mayAnswer` allowed. */
   spend(asker: NodeId, sizeBytes: number): void {
     this.#leftBytes = Math.max(-burstBytes, this.#leftBytes - sizeBytes)
     const begins = this.#beginOf(asker)
@@ -67,7 +65,7 @@ export class SyncBudget {
     return this.#leftBytes > burstBytes / 2
   }
 
-  /** One so small that it is given without asking: whoever asks for them without end takes nothing of the half kept for others. */
+  /** Charges a small reply that needs no permission. Small replies never use the reserved half of the budget. */
   spendLittle(sizeBytes: number): void {
     this.#leftBytes = Math.max(Math.min(this.#leftBytes, burstBytes / 2), this.#leftBytes - sizeBytes)
   }

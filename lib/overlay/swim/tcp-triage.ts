@@ -7,10 +7,7 @@ import type { Seen } from './member.js'
 /** What trying to connect shows of a peer; never rejects. */
 export type Triage = (address: string, timeoutMs: number) => Promise<Seen | 'local'>
 
-/**
- * Connects and hangs up: a machine that answers for a process that does not is `accepting`, one that says nobody is there
- * `refused`, and silence is silence.
- */
+/** Opens and closes a TCP connection. Reports `accepting` or `refused` as the host responds, and `silent` on a timeout. */
 export function tcpTriage(clock: Clock): Triage {
   return (address, timeoutMs) =>
     new Promise((resolve) => {
@@ -33,6 +30,6 @@ export function tcpTriage(clock: Clock): Triage {
 
 function asTriage(evidence: ReturnType<typeof evidenceOf>): Seen | 'local' {
   if (evidence === 'refused' || evidence === 'silent' || evidence === 'local') return evidence
-  // Accepted and then cut off: something answers, and nothing more is known.
+  // A reset shows only that the host accepted the connection first.
   return evidence === 'reset' ? 'accepting' : 'local'
 }

@@ -5,19 +5,19 @@ export interface Timer {
   dueMs: number
   readonly order: number
   act: ((nowMs: number, about: NodeId) => void) | undefined
-  /** Whom it is about, for an `act` that many timers share; else nobody. */
+  /** The member id passed to an `act` that many timers share. Empty otherwise. */
   readonly about: NodeId
 }
 
 const nobody = '' as NodeId
-/** Below so many a heap is not worth tidying. */
+/** Smaller heaps are not worth compacting. */
 const tidyFrom = 64
 
-/** What the core means to do and when: a heap in virtual time, nothing of the host's. */
+/** The core's timers: a heap in virtual time that uses no host timers. */
 export class Timers {
   #heap: Timer[] = []
   #added = 0
-  /** Those in the heap that were cancelled. */
+  /** The number of cancelled timers still in the heap. */
   #cancelled = 0
 
   /** When the next one is due; infinite when none is. */
@@ -56,7 +56,7 @@ export class Timers {
     return this.nextMs <= nowMs ? this.#take() : undefined
   }
 
-  /** Where a group comes apart, far more are cancelled than ever fall due: they take half of the heap at most. */
+  /** Compacts the heap once half of it is cancelled. During a partition far more timers are cancelled than fire. */
   cancel(timer: Timer | undefined): void {
     if (timer?.act === undefined) return
     timer.act = undefined
@@ -64,14 +64,14 @@ export class Timers {
     if (this.#heap.length >= tidyFrom && 2 * this.#cancelled > this.#heap.length) this.#tidy()
   }
 
-  /** Moves everything into the future alike: time that passed while we stood still does not count. */
+  /** Delays all timers by the length of a local stall. */
   postpone(byMs: number): void {
     for (const timer of this.#heap) timer.dueMs += byMs
   }
 
   #tidy(): void {
     const open = this.#heap.filter(({ act }) => act !== undefined)
-    // What is in order is a heap.
+    // A sorted array is a valid heap.
     this.#heap = open.sort((one, other) => one.dueMs - other.dueMs || one.order - other.order)
     this.#cancelled = 0
   }

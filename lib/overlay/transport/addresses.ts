@@ -9,14 +9,14 @@ export interface InterfaceAddress {
 }
 
 /**
- * Milliseconds after which the next address of a name is tried. Node's own 250 give up every host that is further away, and end with what the
- * last address said.
+ * Milliseconds before a name's next address is tried. Node's default of 250 abandons distant hosts and reports only the last
+ * address's error.
  */
 export const nextAddressAfterMs = 1_000
 
 const wildcards = new Set(['0.0.0.0', '::', '::0'])
 
-/** True of a bound address that stands for every address of its machine. */
+/** Whether a bound address is a wildcard. */
 export function isAnywhere(bound: string): boolean {
   return wildcards.has(parseListen(bound).host)
 }

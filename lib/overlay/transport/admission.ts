@@ -15,12 +15,12 @@ export interface AdmissionWorld {
 }
 
 /**
- * The cluster stands by its managers' links, and they are few. By an operator's it gets rid of whoever took all places; he may have to ask
- * for his certificate first, as a newcomer. Both have bounds of their own.
+ * Roles exempt from `linksMax`. Managers are few and essential. An operator must get in to evict a peer that took all places, and
+ * may first need a newcomer link to get a certificate. Operators and newcomers have their own limits.
  */
 const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcomer'])
 
-/** Whether somebody who proved who it is gets a link here: there must be room, and the place may not be another's. */
+/** Decides whether an authenticated peer gets a link. There must be room, and no other process may hold its node id. */
 export class Admission {
   readonly #world: AdmissionWorld
   readonly #places: Places
@@ -31,12 +31,12 @@ export class Admission {
     this.#places = new Places(world.linksMax)
   }
 
-  /** This link is up, and has its place until it ends. */
+  /** Counts a link against the limits until it ends. */
   take(link: Link): void {
     this.#places.take(link)
   }
 
-  /** @param process the other end's: see `Link.instance` */
+  /** @param process the remote process: see `Link.instance` */
   refusal(identity: Identity, process: string): SkeinError | undefined {
     return this.#full(identity) ?? this.#places.refusal(identity) ?? this.#impostor(identity) ?? this.#double(identity, process)
   }
@@ -47,7 +47,10 @@ export class Admission {
     return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${linksMax} links already`, { limit: 'links' })
   }
 
-  /** A worker again, or its key stolen before: it must not take the place of a manager whose link is up. Who only renews takes nobody's. */
+  /**
+   * A worker certificate, whether from a demotion or stolen earlier, must not displace the same node's manager link. A link that
+   * only renews a certificate displaces nothing.
+   */
   #impostor(identity: Identity): SkeinError | undefined {
     const { node, role } = identity
     if (role === 'manager' || mustRenew(identity) || this.#world.link(node)?.identity.role !== 'manager') return undefined
@@ -59,7 +62,7 @@ export class Admission {
 
   #double({ node, role }: Identity, process: string): SkeinError | undefined {
     const before = this.#world.link(node)
-    // Of a manager an older key, from before it was promoted, keeps nobody out.
+    // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined
     return this.#doubles.judge(node, process, before, this.#world.clock.now())
   }

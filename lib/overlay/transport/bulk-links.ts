@@ -10,14 +10,14 @@ export interface BulkWorld {
 interface Held {
   readonly link: Promise<Link>
   users: number
-  /** Ends the wait for the next user. */
+  /** Cancels the idle timer. */
   cancelIdle: () => void
 }
 
 /** How long a link that nobody uses stays. */
 const idleMs = 30_000
 
-/** Second links to peers, for what is large and can wait: dialled when there is something to carry, closed when there is not. */
+/** Secondary links for large transfers that are not urgent. They are dialled on demand and closed when idle. */
 export class BulkLinks {
   readonly #world: BulkWorld
   readonly #held = new Map<string, Held>()
@@ -26,7 +26,7 @@ export class BulkLinks {
     this.#world = world
   }
 
-  /** Does something with the link to this peer; rejects as the dial does, or as `use`. */
+  /** Runs `use` with the bulk link to this peer. Rejects if the dial or `use` fails. */
   async with<T>(node: string, use: (link: Link) => Promise<T>): Promise<T> {
     const held = this.#held.get(node) ?? this.#begin(node)
     held.users++
@@ -64,5 +64,5 @@ export class BulkLinks {
   }
 }
 
-/** A dial that failed: whoever waits for the link hears of it. */
+/** Callers that await the link already receive the dial's error. */
 function ignore(): void {}

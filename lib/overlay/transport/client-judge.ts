@@ -2,14 +2,14 @@ import type { Clock } from '../../base/clock.js'
 import { isClient } from '../../security/index.js'
 import type { Link } from './link.js'
 
-/** Each look checks a signature, half a millisecond of the thread that also sends heartbeats. */
+/** Checks per batch. Each verifies a signature, which blocks heartbeats for half a millisecond. */
 const atOnceMax = 16
 const pauseMs = 100
 
-/** Ends the links of clients whose certificates count no more, some at a time: a manager may have thousands. */
+/** Closes the links of clients whose certificates are no longer valid. Works in batches, as a manager may have thousands. */
 export class ClientJudge {
   readonly #clock: Clock
-  /** Who comes first is first, however often all are to be judged. */
+  /** A FIFO queue. A link that is queued again keeps its position. */
   readonly #waiting = new Set<Link>()
   #cancel: (() => void) | undefined
 
@@ -17,7 +17,7 @@ export class ClientJudge {
     this.#clock = clock
   }
 
-  /** Nodes among them are left alone: they are judged by their records, and renew while their links are up. */
+  /** Queues client links for a check. Nodes are skipped: they are checked against their records, and renew over open links. */
   judge(links: Iterable<Link>): void {
     for (const link of links) if (link.isUp && isClient(link.identity)) this.#waiting.add(link)
     if (this.#cancel === undefined) this.#judgeSome()

@@ -1,9 +1,9 @@
 import { SkeinError } from '../../base/errors.js'
 
-/** A link as far as the question goes whether its other end still lives. */
+/** The part of a link needed to check that the remote process is alive. */
 export interface Answering {
   readonly instance: string
-  /** The last probe that was answered; 0 before the first. What else comes may have been on its way when the other end died. */
+  /** The last probe answered, or 0. Other traffic proves nothing, because it may have been in flight when the peer died. */
   readonly answeredProbe: number
   /** Asks for a sign of life. Returns the probe's number, larger each time. */
   probe(): number
@@ -14,14 +14,14 @@ interface Probe {
   readonly sentMs: number
 }
 
-/** A process that lives answers a probe within this, or its link is not worth keeping. */
+/** A link that does not answer a probe within this time may be replaced. */
 const answerMs = 1_000
-/** ... and who tries to come in asks again well within this. */
+/** How long a probe's result is valid. A refused process retries well within this time. */
 const validMs = 30_000
 
 /**
- * One node id in two processes: a data directory was copied and started twice, or a process died without a word and is back. The
- * newcomer waits until the process of the older link was asked; while that one answers, there is no room for two.
+ * Handles two processes with one node id, caused by a copied data directory or a restart after an unnoticed crash. The new
+ * process waits while the old link is probed, and is refused as long as the old process answers.
  */
 export class Doubles {
   readonly #probes = new WeakMap<Answering, Probe>()
@@ -30,7 +30,7 @@ export class Doubles {
   judge(node: string, instance: string, before: Answering | undefined, nowMs: number): SkeinError | undefined {
     if (before === undefined || before.instance === instance) return undefined
     const last = this.#probes.get(before)
-    // Of long ago it says nothing: that process may have died without a word since.
+    // Ignore an old probe, because the process may have died since.
     const probe = last !== undefined && nowMs - last.sentMs < validMs ? last : undefined
     const hasAnswered = probe !== undefined && before.answeredProbe >= probe.number
     if (probe === undefined || hasAnswered) this.#probes.set(before, { number: before.probe(), sentMs: nowMs })

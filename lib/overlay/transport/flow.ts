@@ -1,14 +1,14 @@
 import { type Deferred, deferred } from '../../base/deferred.js'
 
 /**
- * Bytes of a stream that may be on their way or unread at once. A sender may begin an item while anything of this is
- * left, so a slow reader holds at most this and one item more.
+ * The flow-control window: bytes of a stream in flight or unread. A sender may start an item while any credit is left, so a slow
+ * reader buffers at most the window plus one item.
  */
 export const windowBytes = 256 * 1024
 
 type Taken = { readonly done: false; readonly value: unknown } | { readonly done: true }
 
-/** The reading end of a stream: holds what arrived, says when it was taken. */
+/** The reading end of a stream. Buffers items and grants credit as they are consumed. */
 export class Inlet {
   readonly #grant: (bytes: number) => void
   readonly #items: { readonly value: unknown; readonly sizeBytes: number }[] = []
@@ -22,10 +22,10 @@ export class Inlet {
     this.#grant = grant
   }
 
-  /** False when the sender had no credit left: it breaks the protocol. */
+  /** Returns false if the sender had no credit left, which is a protocol violation. */
   push(value: unknown, sizeBytes: number): boolean {
     if (this.#ungrantedBytes >= windowBytes) return false
-    if (this.#end !== undefined) return true // it crossed our giving up on the way
+    if (this.#end !== undefined) return true // the item was in flight when we cancelled
     this.#ungrantedBytes += sizeBytes
     if (this.#waiting === undefined) this.#items.push({ value, sizeBytes })
     else {
@@ -37,14 +37,14 @@ export class Inlet {
     return true
   }
 
-  /** No more will come. What is here can still be taken, and then the error if there is one. */
+  /** Ends the stream. The reader gets the buffered items, then the error if there is one. */
   end(error?: unknown): void {
     if (this.#end !== undefined) return
     this.#end = error === undefined ? {} : { error }
     this.#wakeAtEnd()
   }
 
-  /** It broke off: what is here is dropped, and the reader gets the error. */
+  /** Aborts the stream. Buffered items are dropped and the reader gets the error. */
   fail(error: unknown): void {
     if (this.#end !== undefined && this.#items.length === 0) return
     this.#items.length = 0
@@ -65,7 +65,7 @@ export class Inlet {
     return promise
   }
 
-  /** A reader waits only while there are no items, so the end is what it gets. */
+  /** A waiting reader implies an empty buffer, so the end can be delivered at once. */
   #wakeAtEnd(): void {
     if (this.#end === undefined || this.#waiting === undefined) return
     if ('error' in this.#end) this.#waiting.reject(this.#end.error)
@@ -104,7 +104,7 @@ export class Outlet {
     return this.#waiting.promise
   }
 
-  /** Lets the writer go on, to find that its call is over. */
+  /** Wakes the waiting writer, which then checks whether its call has ended. */
   release(): void {
     this.#waiting?.resolve()
     this.#waiting = undefined

@@ -10,29 +10,29 @@ export interface VersionRange {
   readonly max: number
 }
 
-/** `bulk`: a second link to the same peer, for what is large and can wait; it never takes the place of the first. */
+/** A `bulk` link is a second link to the same peer, for large transfers. It never replaces the main link. */
 export type LinkPurpose = 'all' | 'bulk'
 
-/** What this end says and knows. */
+/** The local end's inputs to the handshake. */
 export interface Self {
   /** Own node id; '' for a client. */
   readonly node: string
-  /** As what it is linked; an older key of its own node may have another one. */
+  /** The local role. An older certificate of the same node may have a different role. */
   readonly role: LinkRole
   readonly versions: VersionRange
   /** Random per process start: tells a restarted peer from the same one dialling twice. */
   readonly instance: string
-  /** What the dialler wants the link for; an acceptor hears it. */
+  /** The purpose that the dialler requests. An acceptor takes it from the claim instead. */
   readonly purpose: LinkPurpose
-  /** Certificates that help the other end to believe ours. */
+  /** Certificates that the other end may need to verify ours. */
   readonly chain: readonly Uint8Array[]
   /** The other end's address, for messages. */
   readonly remote: string
-  /** The node to be met there, another one is refused; undefined: whoever it is. */
+  /** The expected node id. Any other node is refused. Undefined accepts any node. */
   readonly meant: string | undefined
-  /** Who the other end is, by the certificate its connection proved and the chain it sends. @throws {SkeinError} when that proves nothing */
+  /** Identifies the other end from its TLS certificate and the chain it sent. @throws {SkeinError} if verification fails */
   identify(chain: readonly Uint8Array[]): Identity
-  /** The owner's last word on who may link, from which process, and with which agreed wire version; undefined lets it in. */
+  /** The owner's final admission check. Returns an error to refuse the link, or undefined to accept it. */
   admit(identity: Identity, instance: string, version: number): SkeinError | undefined
 }
 
@@ -45,13 +45,13 @@ export interface Established {
   readonly instance: string
 }
 
-/** What to send now, and whether it is over. After an outcome nothing more may be received. */
+/** The messages to send, and the outcome if the handshake is over. `receive` must not be called after an outcome. */
 export interface Step {
   readonly send: readonly Uint8Array[]
   readonly outcome?: Established | { readonly type: 'failed'; readonly error: SkeinError }
 }
 
-/** The largest handshake message: a full chain, and room. */
+/** The largest handshake message: a full certificate chain plus headroom. */
 const messageMaxBytes = chainMax * certificateMaxBytes + 4096
 /** First bytes of the one message whose form never changes: magic, min version, max version. */
 const magic = Buffer.from('skein')
@@ -68,7 +68,7 @@ const readMessage = wire.tagged('type', {
   claim: wire.object({ instance, chain, purpose: wire.oneOf('all', 'bulk') }),
   answer: wire.object({ instance, chain }),
   ready: wire.object({}),
-  // `proof` goes to whoever was believed, so that he can believe the refusal.
+  // `proof` lets the peer authenticate the refusal. Only authenticated peers receive it.
   refuse: wire.object({
     code: wire.string,
     message: wire.string,
@@ -79,7 +79,7 @@ const readMessage = wire.tagged('type', {
 type Message = wire.Read<typeof readMessage>
 type Proof = NonNullable<Extract<Message, { type: 'refuse' }>['proof']>
 
-/** What anybody may say who refuses: whoever sits at a peer's former address, or on the way to it. It ends this dial and nothing else. */
+/** Refusal codes accepted without proof, even from a stranger at a peer's old address. They end only the current dial. */
 const fromAnybody: ReadonlySet<string> = new Set([
   'ERR_SKEIN_BAD_CERTIFICATE',
   'ERR_SKEIN_OTHER_CLUSTER',
@@ -87,13 +87,15 @@ const fromAnybody: ReadonlySet<string> = new Set([
   'ERR_SKEIN_STOPPED',
   'ERR_SKEIN_UNREACHABLE',
 ])
-/** What our own key may say of us, at another process or at this one: that there are two. More would let a thief end the node it was stolen from. */
+/**
+ * Refusal codes accepted from a holder of our own key, which only report a duplicate. Accepting more codes would let a thief shut
+ * down the node whose key it stole.
+ */
 const aboutDoubles: ReadonlySet<string> = new Set(['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_PRECONDITION'])
 
 /**
- * Two ends of a connection, each proved by TLS to hold the key of the certificate it showed, become two ends of a link:
- * hello both ways (versions) → claim → answer → ready. Whether a certificate is believed is decided here, so that whoever
- * finds fault can say so to the other end before it fails itself. A pure machine: messages in, messages out.
+ * The link handshake as a pure state machine: hello both ways (versions) → claim → answer → ready. TLS has already proved that
+ * each end holds its certificate's key. Trust is checked here, so that a refusing end can send its reason.
  */
 export class Handshake {
   readonly #side: LinkSide
@@ -146,7 +148,7 @@ export class Handshake {
     const agreed = Math.min(ours.max, theirs.max)
     if (agreed < Math.max(ours.min, theirs.min)) {
       const words = `${this.#self.remote} speaks wire versions ${theirs.min} to ${theirs.max}, this peer ${ours.min} to ${ours.max}; upgrade the older one`
-      // Said by nobody: the other end has both hellos too and comes to the same end.
+      // Send no refusal: the other end has both hellos and reaches the same result.
       return failed(new SkeinError('ERR_SKEIN_WIRE_VERSION', words, { ours: ours.max, theirs: theirs.max }))
     }
     this.#version = agreed
@@ -167,7 +169,7 @@ export class Handshake {
     return refusal ?? { send: [wire.encode({ type: 'ready' })], outcome: this.#known() }
   }
 
-  /** Who they are, and whether they may be here. */
+  /** Identifies and admits the other end. Returns a step only to refuse it. */
   #meet(theirs: { readonly instance: string; readonly chain: readonly Uint8Array[] }, purpose: LinkPurpose): Step | undefined {
     const { remote } = this.#self
     let identity: Identity
@@ -194,7 +196,10 @@ export class Handshake {
     return failed(new SkeinError('ERR_SKEIN_UNREACHABLE', `${words} (said by nobody who proved to be a manager)`, { address }))
   }
 
-  /** Whether the other end has a last word on us: a manager that may link here, also where another one was meant; on doubles whoever has our own key. */
+  /**
+   * Whether a refusal is authoritative. Any admissible manager qualifies, even if we dialled another node. A holder of our own
+   * key qualifies only for `aboutDoubles`.
+   */
   #isAuthority(code: string, proof: Proof | undefined): boolean {
     if (proof === undefined) return false
     try {
@@ -208,7 +213,7 @@ export class Handshake {
     }
   }
 
-  /** What two ends may not be to each other; found by the acceptor first, and by the dialler if that one is older. */
+  /** Refuses a peer that has our own node id. The acceptor detects this first, unless it runs an older release. */
   #clash({ node: theirs, role: theirRole }: Identity, theirInstance: string): SkeinError | undefined {
     const { node, role, instance: ours, remote } = this.#self
     if (node === '' || theirs !== node) return undefined
@@ -239,7 +244,7 @@ export class Handshake {
     return { send: message === undefined ? [] : [wire.encode(message)] }
   }
 
-  /** @param proof what lets the other end believe it; for nobody who proved nothing himself */
+  /** @param proof authenticates the refusal. Omit it for unauthenticated peers. */
   #fail(error: SkeinError, forThem: SkeinError = error, proof?: Proof): Step {
     this.#waitsFor = 'refuse'
     const refusal = { type: 'refuse', ...errorToWire(forThem), ...(proof && { proof }) }

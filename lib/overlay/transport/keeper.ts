@@ -11,7 +11,7 @@ export interface KeeperWorld {
   missed(address: string, error: SkeinError): void
 }
 
-/** Refusals that only an operator can lift: asked again, but no more often than the slowest redial. */
+/** Refusals that only an operator can resolve. They are retried at the maximum backoff. */
 const lasting: ReadonlySet<string> = new Set([
   'ERR_SKEIN_REMOVED',
   'ERR_SKEIN_BAD_CERTIFICATE',
@@ -112,7 +112,7 @@ export class Keeper {
   }
 }
 
-/** A key that is not on record yet is taken once the other end has caught up: while a cluster is founded, in a moment. */
+/** An unknown key is a passing fault, as during cluster creation: the other end accepts the key once it has caught up. */
 function isLasting(refusal: SkeinError): boolean {
   const isUnknownKey = isSkeinError(refusal, 'ERR_SKEIN_BAD_CERTIFICATE') && refusal.detail.reason === 'retired-root'
   return lasting.has(refusal.code) && !isUnknownKey

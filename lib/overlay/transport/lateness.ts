@@ -1,14 +1,14 @@
 import type { Clock } from '../../base/clock.js'
 
-/** A timer this late means our own event loop stood still. */
+/** A timer this late means that the event loop stalled. */
 const lateMs = 50
-/** What a late verdict waits before it stands: long enough for one round of reading sockets. */
+/** Extra delay for a late timer, long enough for one pass over the sockets. */
 const graceMs = 50
 
 /**
- * Runs `act` after `delayMs`, but not while what would prevent it may lie unread in a socket: after a stall Node runs
- * expired timers before it reads, so a late timer first gives the loop a turn. Returns the cancel function.
- * Measured: with a 300 ms stall 20 of 20 verdicts were wrong without this, none with it
+ * Runs `act` after `delayMs` and returns a cancel function. After a stall Node runs expired timers before it reads sockets, so a
+ * late timer first waits for pending replies to be read. With a 300 ms stall, 20 of 20 timeouts were false without this wait, and
+ * none with it.
  */
 export function afterFairly(clock: Clock, delayMs: number, act: () => void): () => void {
   const dueMs = clock.now() + delayMs
@@ -23,12 +23,12 @@ export interface SilenceView {
   readonly nowMs: number
   /** When this check should have run. */
   readonly dueMs: number
-  /** When the other end was last heard. */
+  /** When data last arrived from the other end. */
   readonly heardMs: number
   readonly silentAfterMs: number
 }
 
-/** What a periodic check may conclude: `late` means that we stood still ourselves and must listen afresh before judging. */
+/** Decides whether a link is silent. `late` means that this process stalled and must read before it decides. */
 export function judgeSilence({ nowMs, dueMs, heardMs, silentAfterMs }: SilenceView): 'heard' | 'late' | 'silent' {
   if (nowMs - heardMs < silentAfterMs) return 'heard'
   return nowMs - dueMs > lateMs ? 'late' : 'silent'

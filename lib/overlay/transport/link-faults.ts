@@ -3,19 +3,19 @@ import { type Credentials, readCertificate } from '../../security/index.js'
 import { type Connection, type ConnectionEnd, type ConnectionUser, type Listener, refused, type Transport } from './transport.js'
 
 /**
- * What is wrong between this process and another.
- * - `silent`: nothing passes; `deaf`: nothing of it arrives here; `mute`: nothing from here arrives there;
- * - `refused`: its connections are reset, and nobody listens.
+ * A fault between this process and another.
+ * - `silent` blocks both directions, `deaf` blocks incoming traffic and `mute` blocks outgoing traffic.
+ * - `refused` resets open connections and refuses new connections.
  */
 export type LinkFault = 'silent' | 'deaf' | 'mute' | 'refused'
 
-/** Name of everybody who has no fault of their own. */
+/** The wildcard name, which matches every peer without a fault of its own. */
 export const everybody = '*'
 
-/** Connects and says what that showed. */
+/** Makes a test connection and reports the result. */
 type Attempt<Saw> = (address: string, timeoutMs: number) => Promise<Saw>
 
-/** Datagrams as faults know them; `DatagramSocket` is one. */
+/** The shape of `DatagramSocket`, which this folder may not import. */
 interface Datagrams {
   readonly address: string
   send(address: string, bytes: Uint8Array): boolean
@@ -24,12 +24,12 @@ interface Datagrams {
   close(): Promise<void>
 }
 
-/** Past so many bytes that wait behind a fault the connection is reset. */
+/** A connection is reset when a fault holds back more than this. */
 const heldMaxBytes = 16 * 1024 * 1024
 
 /**
- * A network that goes wrong on demand, without root: for tests and the demo. Peers are named by node id or by address. What is
- * silent behaves as TCP over a dead path: what is sent waits, nobody is told, and it all arrives once the fault is over.
+ * Network fault injection without root, for tests and the demo. Peers are named by node id or address. Blocked connections behave
+ * like TCP over a dead path: data waits without an error and arrives after healing.
  */
 export class LinkFaults {
   readonly #faults = new Map<string, LinkFault>()
@@ -45,13 +45,13 @@ export class LinkFaults {
     for (const connection of [...this.#connections]) connection.faultsChanged()
   }
 
-  /** The fault of whoever has any of these names. */
+  /** The fault of the first name that has one, or else the wildcard fault. */
   of(...names: readonly (string | undefined)[]): LinkFault | undefined {
     const own = names.find((name) => name !== undefined && this.#faults.has(name))
     return this.#faults.get(own ?? everybody)
   }
 
-  /** The same network, with these faults. */
+  /** Wraps a transport with these faults. */
   over(transport: Transport): Transport {
     return {
       dial: async (address, credentials, signal) => {
@@ -62,7 +62,7 @@ export class LinkFaults {
     }
   }
 
-  /** Trying to connect, with these faults: a silence lasts as long as the try may. */
+  /** Wraps test connections with these faults. A blocked attempt takes its full timeout. */
   trying<Saw>(attempt: Attempt<Saw>, clock: Pick<Clock, 'after'>): Attempt<Saw | 'refused' | 'silent'> {
     return async (address, timeoutMs) => {
       const fault = this.of(address)
@@ -73,7 +73,7 @@ export class LinkFaults {
     }
   }
 
-  /** The same datagrams, with these faults: what meets one is lost. */
+  /** Wraps a datagram socket with these faults. Blocked datagrams are lost. */
   losing(socket: Datagrams): Datagrams {
     return {
       address: socket.address,
@@ -110,7 +110,7 @@ export class LinkFaults {
         return listener.turnedAway
       },
       close: () => {
-        // The process goes, and its sockets with it.
+        // The process is stopping, so release held traffic and let its sockets close.
         for (const connection of [...this.#connections]) connection.letGo()
         return listener.close()
       },
@@ -134,9 +134,9 @@ class FaultyConnection implements Connection {
   readonly #fault: () => LinkFault | undefined
   readonly #forget: () => void
   #user: ConnectionUser | undefined
-  /** Of the other end, not told here yet. */
+  /** Incoming events that the fault holds back. */
   readonly #incoming: (() => void)[] = []
-  /** Of this end, not gone yet. */
+  /** Outgoing operations that the fault holds back. */
   readonly #outgoing: (() => void)[] = []
   #incomingBytes = 0
   #outgoingBytes = 0
@@ -206,7 +206,7 @@ class FaultyConnection implements Connection {
 
   destroy(): void {
     this.#speak(() => this.#inner.destroy())
-    // To a dead path nothing is said, and nobody waits for its answer.
+    // The reset cannot cross a dead path, so end the local side without waiting.
     if (this.#isMute) queueMicrotask(() => this.#end({ evidence: 'reset', reason: '' }))
   }
 
@@ -266,7 +266,7 @@ class FaultyConnection implements Connection {
   }
 
   #end(end: ConnectionEnd): void {
-    // Kept until what was held has gone: the other end hears of this one's end last.
+    // Stay registered until the held operations are flushed, so that the other end receives the close last.
     if (this.#outgoing.length === 0) this.#forget()
     if (this.#isEnded) return
     this.#isEnded = true
@@ -274,12 +274,12 @@ class FaultyConnection implements Connection {
   }
 }
 
-/** The node its certificate names; a stranger's may name nobody. */
+/** The node id in a certificate, or undefined if the certificate is missing or unreadable. */
 function nodeOf(certificate: Uint8Array | undefined): string | undefined {
   try {
     return certificate && readCertificate(certificate).subject.name
   } catch {
-    // Not one of ours: whoever believes certificates will say so.
+    // Not a skein certificate. The handshake will reject it.
     return undefined
   }
 }

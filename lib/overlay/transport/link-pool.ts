@@ -20,12 +20,12 @@ import { type Connection, type ConnectionEnd, type Evidence, evidenceOf, type Li
 
 const log = debug('skein:links')
 
-/** Who sent it proved to be that. */
+/** Receives a message and its authenticated sender. */
 export type MessageListener = (from: Identity, message: Uint8Array) => void
 
-/** News of links. */
+/** A change in the pool's links. */
 export type LinkEvent =
-  /** A link to this peer is up, dialled by us or by it; clients and newcomers without an id are not told of. @see Link.dialledAt */
+  /** A link to this peer came up, in either direction. Not emitted for clients and newcomers. @see Link.dialledAt */
   | { readonly type: 'up'; readonly node: string; readonly identity: Identity; readonly dialledAt: string | undefined }
   /** There is no link to this peer any more. */
   | { readonly type: 'down'; readonly node: string; readonly evidence: Evidence; readonly reason: string }
@@ -37,12 +37,12 @@ export type LinkEvent =
       readonly evidence: Evidence
       readonly error: SkeinError
     }
-  /** Somebody who dialled us was turned away in the handshake. */
+  /** An incoming connection was refused in the handshake. */
   | { readonly type: 'refused'; readonly remote: string; readonly error: SkeinError }
 
 /** How often something happened since the pool began. */
 export interface LinkCounters {
-  /** Handshakes of diallers that came to nothing. */
+  /** Incoming handshakes that failed. */
   readonly refused: number
   /** Connections cut off because too many were in their handshake. */
   readonly crowdedOut: number
@@ -56,11 +56,11 @@ export interface DialOptions {
   readonly signal?: AbortSignal | undefined
   /** Milliseconds until the dial is given up with ERR_SKEIN_UNREACHABLE. Default 10,000. */
   readonly deadlineMs?: number | undefined
-  /** Default `all`. A `bulk` link is another one beside it, for what is large: known only to its dialler, who closes it. */
+  /** Default `all`. A `bulk` link is an extra link for large transfers, which only its dialler tracks and closes. */
   readonly purpose?: LinkPurpose | undefined
 }
 
-/** What a call without a deadline of its own may take, waiting for the link included. */
+/** The default deadline of a call, including the wait for a link. */
 const callDefaultMs = 30_000
 const dialDefaultMs = 10_000
 /** Calls that may wait for one link to come up. */
@@ -77,15 +77,15 @@ export class LinkPool implements AsyncDisposable {
   readonly #open = new Set<Link>()
   readonly #shaking = new Set<Link>()
   readonly #admission: Admission
-  /** Taken from who has no certificate, the oldest first. */
+  /** Links from peers without a certificate, oldest first. */
   readonly #newcomers = new Set<Link>()
   readonly #keepers = new Map<string, Keeper>()
-  /** Who wants the link of each keeper. */
+  /** The users that requested each kept link. */
   readonly #users = new Map<string, Set<string>>()
   readonly #waiting = new Map<string, Set<Deferred<Link>>>()
   readonly #observers = new Set<(event: LinkEvent) => void>()
   readonly #clients: ClientJudge
-  /** Dials under way, each with the way to end it. */
+  /** Abort controllers of the dials in progress. */
   readonly #dials = new Set<AbortController>()
   readonly #bulk: BulkLinks
   readonly #stuck: StuckLinks
@@ -150,7 +150,7 @@ export class LinkPool implements AsyncDisposable {
     return this.#listener?.address ?? ''
   }
 
-  /** Never rejects: undefined after `stop`, the error if a bug of ours stopped it. */
+  /** Never rejects. Resolves to undefined after `stop`, or to the error if a bug stopped the pool. */
   get ended(): Promise<unknown> {
     return this.#ended.promise
   }
@@ -167,17 +167,16 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /**
-   * Links to whoever answers at the address; `link.identity` says who that is. When there is a better link to the same
-   * process already, that one.
+   * Links to the peer at the address, which `link.identity` identifies. May return an existing link to the same process.
    * @throws {SkeinError} ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION,
-   * ERR_SKEIN_REMOVED, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_ALREADY_EXISTS (our node id is in use), ERR_SKEIN_PRECONDITION (the
-   * address is our own, or that peer has no cluster yet), ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, or what its `admit` says
+   * ERR_SKEIN_REMOVED, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_ALREADY_EXISTS (our node id is in use), ERR_SKEIN_PRECONDITION (the address
+   * is our own, or that peer has no cluster yet), ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, or the error of its `admit`
    */
   async dial(address: string, options: DialOptions = {}): Promise<Link> {
     return await this.#dial(address, options)
   }
 
-  /** @param meant the node to be met there: another one is refused before either end takes the link for the one between them */
+  /** @param meant the expected node id. Any other node is refused before either end adopts the link. */
   async #dial(address: string, { signal, deadlineMs = dialDefaultMs, purpose }: DialOptions, meant?: string): Promise<Link> {
     if (this.#stopping) throw stopped()
     if (signal?.aborted) throw abortedDial(address, signal)
@@ -203,8 +202,8 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /**
-   * Holds a link to this peer at this address from now on; called again, it moves to the new address.
-   * @param user who wants it: the link is held until the last of them releases it
+   * Keeps a link to this peer from now on. A later call may change the address.
+   * @param user names the caller. The link is kept until all users have released it.
    */
   keep(node: string, address: string, user = 'peer'): void {
     if (this.#stopping || node === this.#host.node) return
@@ -225,22 +224,22 @@ export class LinkPool implements AsyncDisposable {
     begun.start()
   }
 
-  /** Somebody waits in vain for an answer of this kept peer: if its link is stuck, another one takes its place. Any number of times. */
+  /** Reports that a kept peer is not answering. Its link is replaced if it proves to be stuck. Idempotent. */
   doubt(node: string): void {
     if (this.#keepers.has(node)) this.#stuck.doubt(node)
   }
 
-  /** One user needs the link no more. When nobody here does, a link that we dialled is closed, once the other end does not use it either. */
+  /** Releases one user's hold. After the last release, a link that we dialled closes once neither end uses it. */
   release(node: string, user: string): void {
     const users = this.#users.get(node)
     if (users?.delete(user) !== true || users.size > 0) return
     this.#unkeep(node)
     const link = this.#links.get(node)
-    // A worker may have its session on the link by which we watched it.
+    // Do not close at once: a worker may run its session over the link that we dialled to observe it.
     if (link?.side === 'dialler') this.#closeUnused(link, 'not in use', () => this.#keepers.has(node))
   }
 
-  /** Holds no link to this peer any more, whoever wants it, and closes the one there is. */
+  /** Stops keeping this peer for all users, and closes its link. */
   forget(node: string): void {
     this.#unkeep(node)
     this.#links.get(node)?.close('forgotten')
@@ -255,7 +254,7 @@ export class LinkPool implements AsyncDisposable {
     if (this.#waiting.has(node)) this.#failWaiters(node, unreachable(node))
   }
 
-  /** It goes when nothing was asked over it for a while, unless it is wanted again by then. */
+  /** Closes the link after `unusedMs` without calls, unless it is wanted again by then. */
   #closeUnused(link: Link, reason: string, isWanted = (): boolean => false): void {
     const { clock, unusedMs } = this.#options
     const look = (): void => {
@@ -267,7 +266,7 @@ export class LinkPool implements AsyncDisposable {
     void link.ended.then(() => cancel())
   }
 
-  /** Closes every link to these peers that counts as this role (any, if none is given), also those that only their dialler knows. */
+  /** Closes all links to these peers, bulk links included. If `role` is given, closes only links with that role. */
   dismiss(nodes: ReadonlySet<string>, reason: string, role?: LinkRole): void {
     for (const link of [...this.#open]) {
       if (!link.isUp || !nodes.has(link.identity.node)) continue
@@ -275,22 +274,22 @@ export class LinkPool implements AsyncDisposable {
     }
   }
 
-  /** Closes the links of clients whose certificates count no more; with thousands of them it takes a while. */
+  /** Closes the links of clients whose certificates are no longer valid. The checks run in the background, in batches. */
   judgeClients(): void {
     this.#clients.judge(this.#open)
   }
 
-  /** Closes every link, clients' too; those that are kept are dialled anew, with the certificate of now. */
+  /** Closes every link, including those of clients. Kept peers are redialled with the current certificate. */
   renewLinks(reason: string): void {
     for (const link of [...this.#open]) if (link.isUp) link.close(reason)
   }
 
-  /** One to each peer there is a link to, whoever dialled it. */
+  /** The main link to each linked peer. */
   get links(): readonly Link[] {
     return [...this.#links.values()]
   }
 
-  /** The link to this peer, if it is up; whoever dialled it. */
+  /** The main link to this peer, if it is up. */
   link(node: string): Link | undefined {
     return this.#links.get(node)
   }
@@ -305,13 +304,13 @@ export class LinkPool implements AsyncDisposable {
     return this.#links.get(node)?.send(channel, message) ?? false
   }
 
-  /** Tells every message of the channel from now on; one listener for each. */
+  /** Sets the channel's single listener. */
   onMessage(channel: MessageChannel, listener: MessageListener): void {
     this.#listeners.set(channel, listener)
   }
 
   /**
-   * Calls a method of this peer; for a kept one waits, within the deadline, until there is a link.
+   * Calls a method of this peer; if the peer is kept, waits for a link within the deadline.
    * @throws {SkeinError} ERR_SKEIN_UNREACHABLE (never sent), ERR_SKEIN_LINK_LOST (sent, and the outcome is unknown), ERR_SKEIN_TIMEOUT,
    * ERR_SKEIN_ABORTED, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED, or what the handler threw
    */
@@ -351,8 +350,8 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /**
-   * Calls a method of a kept peer over a second link, so that nothing else waits behind what is large; of a peer that is not kept,
-   * and so has no known address, over the link there is.
+   * Calls a kept peer over a second link, so that a large transfer delays no other traffic. Other peers have no known address and
+   * are called over the main link.
    * @throws as `dial` and `call`
    */
   async callBulk(node: string, method: string, params: unknown, options: CallOptions = {}): Promise<unknown> {
@@ -360,13 +359,13 @@ export class LinkPool implements AsyncDisposable {
     return await this.#bulk.with(node, (link) => link.call(method, params, options))
   }
 
-  /** Tells every event from now on, synchronously; returns the function that ends it. */
+  /** Calls the observer synchronously for every event. Returns a function that unsubscribes. */
   observe(observer: (event: LinkEvent) => void): () => void {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
 
-  /** Closes everything; resolves when nothing is open any more. Any number of times. */
+  /** Closes the listener and all links, and resolves when they have ended. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped
@@ -405,7 +404,7 @@ export class LinkPool implements AsyncDisposable {
     })
   }
 
-  /** From a connection to a link that is up and in the pool. */
+  /** Runs the handshake on a connection and adds the link to the pool. */
   #shake(connection: Connection, side: LinkSide, purpose: LinkPurpose = 'all', meant?: string): Promise<Link> {
     const { promise, resolve, reject } = deferred<Link>()
     const events: LinkEvents = {
@@ -448,22 +447,22 @@ export class LinkPool implements AsyncDisposable {
     return promise
   }
 
-  /** A handshake that began before a change of our role makes us to the other end what we were, for as long as the link lasts. */
+  /** Whether our role changed during the handshake. The other end would see the old role for the life of the link. */
   #hasOutgrown(shown: Uint8Array | undefined): boolean {
     const own = this.#host.credentials.certificate
     if (shown === undefined || own === undefined || Buffer.compare(shown, own.der) === 0) return false
     return readCertificate(shown).subject.unit !== own.subject.unit
   }
 
-  /** The link to use from now on to that peer: this one, or the one there was. */
+  /** Registers a new link. Returns the link to use for that peer, which may be the existing link. */
   #adopt(link: Link): Link {
     const { node, role } = link.identity
     if (role === 'newcomer') this.#makeRoomFor(link)
-    // What was linked as its worker is an older key of it by now.
+    // The node was promoted, so its worker links use an outdated key.
     if (role === 'manager') this.dismiss(new Set([node]), 'it is a manager', 'worker')
-    // What it asked for here, or elsewhere, it can only show on another link.
+    // The peer can present its renewed certificate only on a new link.
     if (mustRenew(link.identity)) this.#closeUnused(link, 'renewed since, or to be renewed first')
-    // Clients and newcomers have no id to be found by; a bulk link is whoever's asked for it.
+    // Clients and newcomers have no node id to index by. A bulk link belongs to the caller that dialled it.
     if (node === '' || link.purpose === 'bulk' || mustRenew(link.identity)) return link
     const before = this.#links.get(node)
     if (before !== undefined && !this.#supersedes(link, before)) {
@@ -471,7 +470,7 @@ export class LinkPool implements AsyncDisposable {
       return before
     }
     this.#links.set(node, link)
-    // What went into a link that was stuck is lost: that is news.
+    // Messages in a stuck link are lost, so observers must see its replacement as `down` and `up`.
     const same = before?.instance === link.instance && before.identity.role === link.identity.role && !this.#stuck.isDoubted(node)
     if (before !== undefined && same) before.retire()
     else {
@@ -487,7 +486,7 @@ export class LinkPool implements AsyncDisposable {
     return link
   }
 
-  /** Who is honest asks its one question in milliseconds: nobody who only knows the cluster's name keeps others out. */
+  /** Evicts the oldest newcomer at the limit. A real join takes milliseconds, so idle strangers cannot lock it out. */
   #makeRoomFor(newcomer: Link): void {
     const [oldest] = this.#newcomers
     if (oldest !== undefined && this.#newcomers.size >= this.#options.newcomersMax) {
@@ -498,9 +497,9 @@ export class LinkPool implements AsyncDisposable {
   }
 
   /**
-   * The newer link wins (`Doubles` lets no second process in while the first answers), with one exception: when two processes dial each other at once, both ends must keep the same
-   * one of the two links, whichever came first here or there. That is the one the smaller node id dialled. A link that is older than any
-   * dial was there, and known to be, when the newer one was dialled: it was lost there, or stuck.
+   * Whether a new link replaces the existing link. Normally it does, as `Doubles` keeps a second process out. When two processes
+   * dial each other at once, both keep the link that the smaller node id dialled. A link older than the dial timeout is not part
+   * of such a race: the dialler had lost it or found it stuck.
    */
   #supersedes(link: Link, before: Link): boolean {
     if (before.instance !== link.instance || before.side === link.side || before.ageMs > dialDefaultMs) return true
@@ -519,7 +518,7 @@ export class LinkPool implements AsyncDisposable {
   async #dialPeer(node: string, address: string, signal: AbortSignal): Promise<void> {
     const link = await this.#dial(address, { signal }, node)
     if (this.#links.get(node) === link) return
-    // Of who must renew its certificate first it is not the link between us, but perhaps the one by which it does. While it lasts no other is dialled.
+    // A peer that must renew its certificate gets no main link, but may renew over this link. Do not redial while it lasts.
     const end = (): void => link.close('not in use')
     signal.addEventListener('abort', end, { once: true })
     if (signal.aborted) end()
@@ -531,7 +530,7 @@ export class LinkPool implements AsyncDisposable {
     return await this.#dial(this.#addressOf(node), { purpose: 'bulk' }, node)
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: it is not kept */
+  /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: the peer is not kept */
   #addressOf(node: string): string {
     const address = this.#keepers.get(node)?.address
     if (address === undefined) throw unreachable(node)
@@ -572,7 +571,7 @@ export class LinkPool implements AsyncDisposable {
     }
   }
 
-  /** A bug of ours: this pool ends, its owner hears of it through `ended`; the process belongs to the host. */
+  /** Stops the pool after a bug and reports the error through `ended`. Never exits, because the process belongs to the host. */
   #fault(error: unknown): void {
     log('fault: %O', error)
     this.#ended.resolve(error)

@@ -20,60 +20,60 @@ import { Outbox } from './outbox.js'
 import { type CallOptions, Rpc, type RpcHandlers, type RpcLink } from './rpc.js'
 import type { Connection, ConnectionEnd } from './transport.js'
 
-/** What the owner of links tells them about itself. */
+/** What links need from their owner. */
 export interface LinkHost {
   /** Own node id; '' for a client. */
   readonly node: string
-  /** What it shows, and whom it believes; as they are when a link begins. */
+  /** The local certificate and trusted roots, read when a link starts. */
   readonly credentials: Credentials
-  /** The last word on who may link, after it proved who it is; an error is told to the other end and refuses it. */
+  /** The final admission check, after authentication. A returned error refuses the link and is sent to the other end. */
   admit(identity: Identity, instance: string, version: number): SkeinError | undefined
   readonly handlers: RpcHandlers
   /** Who may call what. Default: the table of `security/authorize`. */
   readonly authorize?: typeof authorize
-  /** Who is asked what. Default: `security/refuseToAsk`. */
+  /** Which calls may be sent to which roles. Default: `security/refuseToAsk`. */
   readonly refuseToAsk?: typeof refuseToAsk
   onRaftFrame(from: string, frame: Uint8Array): void
-  /** A message of one of the cluster's own on a channel that somebody may listen to. */
+  /** Receives a gossip or SWIM message from a cluster member. */
   onMessage?(channel: MessageChannel, from: Identity, message: Uint8Array): void
 }
 
-/** What a link tells whoever made it; each at most once, `down` only after `up`, `failed` instead of both. */
+/** A link's callbacks, each called at most once. A link reports either `up` and later `down`, or `failed`. */
 export interface LinkEvents {
   up(link: Link): void
   failed(error: SkeinError): void
-  /** It can no longer be used. Its connection may take a moment longer to end: see `ended`. */
+  /** The link can no longer be used. Its connection may take a moment longer to end: see `ended`. */
   down(link: Link, end: ConnectionEnd): void
-  /** The other end broke the protocol; the link goes. */
+  /** The other end violated the protocol. The link closes. */
   malformed(error: SkeinError): void
-  /** A bug of ours showed itself; the link goes, and so should this peer. */
+  /** A bug surfaced. The link closes, and the peer should stop. */
   fault(error: unknown): void
 }
 
 export interface LinkWorld {
   readonly connection: Connection
   readonly side: LinkSide
-  /** What it is dialled for; an accepted link hears it. */
+  /** The purpose that the dialler requests. An accepted link learns it in the handshake. */
   readonly purpose: LinkPurpose
-  /** The node that is dialled; undefined: whoever is there, or dials. */
+  /** The expected node id, or undefined to accept any node. */
   readonly meant: string | undefined
   readonly host: LinkHost
   readonly options: ResolvedLinkOptions
-  /** Every `keepAliveMs`. */
+  /** A shared timer that fires every `keepAliveMs`. */
   readonly rounds: Rounds
-  /** This process: random, the same for all its links. */
+  /** A random id of this process, the same for all its links. */
   readonly instance: string
   readonly events: LinkEvents
 }
 
 const ping = Uint8Array.of(1)
 const pong = Uint8Array.of(2)
-/** Beside a number of 32 bits: says where the other end is in what we send, and that it got there; asks for a sign of life, and is one. */
+/** Control messages with a 32-bit number: a pacing mark and its acknowledgement, a liveness probe and its answer. */
 const [markType, readType, probeType, answerType] = [3, 4, 5, 6]
 const numberedBytes = 5
-/** Of one message: who has proved nothing asks short questions, and may not fill this process's memory. */
+/** The message limit for unauthenticated peers, which need only short requests and must not exhaust memory. */
 const newcomerMaxBytes = 512 * 1024
-/** How long a goodbye may take before the connection is ended without one. */
+/** How long a graceful close may take before the connection is destroyed. */
 const goodbyeMs = 500
 /** How long a link that lost a double dial may finish its calls. */
 const retireMs = 1000
@@ -90,15 +90,15 @@ export class Link implements RpcLink {
   #established: Established | undefined
   #heardMs: number
   #upSinceMs = Number.POSITIVE_INFINITY
-  /** The mark up to which we have read, until the other end is told. */
+  /** The latest mark received and not yet acknowledged. */
   #readUpTo: number | undefined
   /** When a call was last made, answered or under way. */
   #usedMs: number
-  /** What this process believed in when it last looked who the other end is. */
+  /** The trust state against which the other end was last verified. */
   #judgedBy: Trust
   #lastProbe = 0
   #answeredProbe = 0
-  /** Who waits for the answer to the last probe. */
+  /** Resolved by the answer to the latest probe. */
   #answer: Deferred<void> | undefined
   #cancelTimer: () => void = () => undefined
 
@@ -127,7 +127,7 @@ export class Link implements RpcLink {
       clock: options.clock,
       send: (message, bound, channel) => {
         this.#usedMs = options.clock.now()
-        // Whatever is too large to go ahead waits its turn.
+        // A message too large for the session channel is queued with the ordinary calls.
         if (channel === 'session' && message.length <= channels.session.maxBytes)
           this.#outbox.sendAhead(channels.session, message, bound)
         else this.#outbox.sendOrdered(channels.rpc, message, bound)
@@ -138,7 +138,7 @@ export class Link implements RpcLink {
     })
   }
 
-  /** Takes the connection over and begins the handshake; `events` tell the rest. */
+  /** Takes the connection over and begins the handshake; `events` report the outcome. */
   start(): void {
     const { connection, options } = this.#world
     this.#cancelTimer = afterFairly(options.clock, options.handshakeTimeoutMs, () => {
@@ -155,7 +155,7 @@ export class Link implements RpcLink {
     this.#take(this.#handshake.start())
   }
 
-  /** The other end's address as its connection shows it, for people. */
+  /** The other end's address, for display. */
   get remote(): string {
     return this.#world.connection.remote
   }
@@ -169,7 +169,7 @@ export class Link implements RpcLink {
     return this.#world.side
   }
 
-  /** What both ends share and nobody else: see `Connection.binding`. */
+  /** Keying material known only to the two ends: see `Connection.binding`. */
   get binding(): Uint8Array {
     return this.#world.connection.binding
   }
@@ -191,7 +191,7 @@ export class Link implements RpcLink {
     return this.#known().version
   }
 
-  /** The other end's process: another one after it was restarted. */
+  /** The id of the remote process, which changes on restart. */
   get instance(): string {
     return this.#known().instance
   }
@@ -218,7 +218,9 @@ export class Link implements RpcLink {
     return this.#rpc.streamUp(method, params, chunks, options)
   }
 
-  /** False when the frame was dropped: the link is down, congested or no manager's, or the frame over its bound. */
+  /**
+   * Returns false if the frame was dropped: the link is down or congested, the peer is not a manager, or the frame is too large.
+   */
   sendRaft(frame: Uint8Array, lane: RaftLane = 'raft'): boolean {
     if (this.#state !== 'up' || this.identity.role !== 'manager') return false
     return lane === 'appends' ? this.#outbox.sendAppend(frame) : this.#outbox.sendLossy(channels.raft, frame)
@@ -229,7 +231,7 @@ export class Link implements RpcLink {
     return this.#state === 'up' && this.#outbox.sendLossy(channels[channel], message)
   }
 
-  /** Says goodbye. Calls under way reject with ERR_SKEIN_LINK_LOST. Any number of times. */
+  /** Closes gracefully. Pending calls reject with ERR_SKEIN_LINK_LOST. Idempotent. */
   close(reason: string): void {
     if (this.#state === 'shaking')
       this.#failHandshake(
@@ -238,7 +240,7 @@ export class Link implements RpcLink {
     else this.#goDown({ evidence: 'closed', reason })
   }
 
-  /** Closes a second from now, for calls that are under way: another link to the same process has taken its place. */
+  /** Closes a superseded link after `retireMs`, so that pending calls can finish. */
   retire(): void {
     const cancel = this.#world.options.clock.after(retireMs, () => this.close('superseded'))
     void this.ended.then(cancel)
@@ -260,9 +262,9 @@ export class Link implements RpcLink {
 
   #dispatch(frame: Frame): void {
     const { name } = frame.channel
-    // It does not know yet what became of its certificate, and learns that from its calls.
+    // The peer does not know yet that it must renew its certificate. Ignore these frames, and let its calls report that.
     if (mustRenew(this.identity) && (name === 'raft' || name === 'appends' || name === 'gossip' || name === 'swim')) return
-    // Before anything is kept of it: a message may be large.
+    // Check before buffering, because a message may be large.
     this.#refuseChannel(name)
     const message = this.#assembler.add(frame, this.identity.role === 'newcomer' ? newcomerMaxBytes : undefined)
     if (message === undefined) return
@@ -288,7 +290,7 @@ export class Link implements RpcLink {
     }
   }
 
-  /** An operator's link lasts a moment longer than its certificate, for answers that are on their way; it opens nothing any more. */
+  /** Refuses new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
   #refuseOutdated(): SkeinError | undefined {
     const { trust } = this.#world.host.credentials.state
     if (this.identity.role !== 'operator' || trust === this.#judgedBy) return undefined
@@ -297,7 +299,7 @@ export class Link implements RpcLink {
     return undefined
   }
 
-  /** What somebody may not call, he may not send either. */
+  /** Throws if the peer's role may not send on this channel. */
   #refuseChannel(name: Frame['channel']['name']): void {
     const { role } = this.identity
     if ((name === 'raft' || name === 'appends') && role !== 'manager') throw badFrame('channel', `a ${role} sends no raft frames`)
@@ -322,7 +324,7 @@ export class Link implements RpcLink {
     this.#answer = undefined
   }
 
-  /** At last, however much is on its way: what the other end has yet to send waits for it. The newest mark stands for those before it. */
+  /** Acknowledges the newest mark, which covers all earlier marks. Retried on drain, because the peer's sending depends on it. */
   #sayRead(): void {
     if (this.#readUpTo === undefined || !this.#outbox.sendAnswer(channels.control, numbered(readType, this.#readUpTo))) return
     this.#readUpTo = undefined
@@ -344,13 +346,13 @@ export class Link implements RpcLink {
     }
   }
 
-  /** Whether neither end has called the other for so long. What members tell each other is no use of it: they do that where they are linked. */
+  /** Whether neither end has made a call for `ms`. SWIM and gossip messages do not count, as they use whichever links exist. */
   isUnusedFor(ms: number): boolean {
     const { clock, lastingCalls } = this.#world.options
     return clock.now() - this.#usedMs >= ms && !this.#rpc.isBusy(lastingCalls)
   }
 
-  /** For how long it has been up. */
+  /** How long the link has been up. */
   get ageMs(): number {
     return Math.max(0, this.#world.options.clock.now() - this.#upSinceMs)
   }
@@ -362,7 +364,7 @@ export class Link implements RpcLink {
     return this.#lastProbe
   }
 
-  /** Resolves when the other end has answered what is asked now. */
+  /** Sends a probe and resolves when the other end answers. */
   answer(): Promise<void> {
     this.probe()
     this.#answer ??= deferred()
@@ -398,9 +400,9 @@ export class Link implements RpcLink {
       this.#goDown({ evidence: 'silent', reason: `nothing heard for ${silentAfterMs} ms` })
       return
     }
-    // We were the slow one: what it sent may lie unread, so it gets the whole time again.
+    // This process stalled and the peer's data may be unread, so restart the timeout.
     if (verdict === 'late') this.#heardMs = nowMs
-    // Most links of a peer are quiet, and a ping wakes two processes: two unanswered ones are enough to give a link up.
+    // Ping sparingly: most links are idle and a ping wakes two processes. Two unanswered pings suffice to drop a link.
     if (nowMs - this.#heardMs >= silentAfterMs / 2 || verdict === 'late') this.#outbox.sendLossy(channels.control, ping)
   }
 
@@ -425,7 +427,7 @@ export class Link implements RpcLink {
     const { connection, options } = this.#world
     this.#cancelTimer()
     this.#outbox.close()
-    // To one that does not answer, a goodbye would only wait.
+    // A graceful close would only wait for the silent peer.
     if (evidence === 'silent') connection.destroy()
     else connection.close(reason)
     const cancel = options.clock.after(goodbyeMs, () => connection.destroy())
@@ -438,7 +440,7 @@ export class Link implements RpcLink {
     this.#goDown(end)
   }
 
-  /** What the other end sends may be wrong: then it goes. What we make of it may be wrong: then everybody must hear. */
+  /** Separates two kinds of error: a bad message closes only this link, while a bug is also reported to the owner. */
   #guard(act: () => void): void {
     try {
       act()
@@ -496,7 +498,7 @@ function unfinished(address: string, timeoutMs: number): SkeinError {
 
 function brokenOff(address: string, { evidence, reason }: ConnectionEnd): SkeinError {
   const words = `${address} ended the connection during the handshake${reason && `: ${reason}`}`
-  // What `evidenceOf` reads.
+  // `evidenceOf` reads this error code.
   const cause = evidence === 'reset' ? Object.assign(new Error(words), { code: 'ECONNRESET' }) : undefined
   return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address }, { cause })
 }

@@ -26,8 +26,8 @@ interface Pending {
 type Shown = Pick<Connection, 'certificate' | 'shown' | 'binding'>
 
 /**
- * A network in one process. Hosts are named by the host part of their addresses. A cut between two hosts behaves as TCP
- * over a dead path: what is sent waits, nobody is told, and it all arrives once the cut is healed.
+ * An in-process network. Hosts are named by the host part of their addresses. A cut behaves like TCP over a dead path: data waits
+ * without an error and arrives after healing.
  */
 export class Switchboard {
   readonly clock: Clock
@@ -179,9 +179,9 @@ class MemoryConnection implements Connection {
   #other!: MemoryConnection
   #user: ConnectionUser | undefined
   #finish!: () => void
-  /** On their way from here to the other end. */
+  /** Parcels in flight to the other end. */
   readonly #parcels: Parcel[] = []
-  /** Arrived before there was a user. */
+  /** Parcels that arrived before `open`. */
   readonly #early: Parcel[] = []
   #flying = false
   #ended: ConnectionEnd | undefined
@@ -228,7 +228,7 @@ class MemoryConnection implements Connection {
     this.#leave({ evidence: 'reset', reason: '' }, { evidence: 'reset', reason: '' })
   }
 
-  /** Sends on what waits, one parcel at a time so that order holds whatever the delay. */
+  /** Delivers the waiting parcels. Only one batch is in flight at a time, which keeps the order when the delay changes. */
   flush(): void {
     const { clock } = this.#switchboard
     if (this.#flying || this.#parcels.length === 0 || this.#switchboard.isCut(this.host, this.#other.host)) return

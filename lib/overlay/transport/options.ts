@@ -13,19 +13,19 @@ export interface LinkOptions {
   readonly transport?: Transport
   /** Milliseconds from a connection to a finished handshake. Default 5,000. */
   readonly handshakeTimeoutMs?: number
-  /** Connections taken that may be in their handshake at once; the next one is cut off. Default 256. */
+  /** Concurrent incoming handshakes. Further connections are dropped. Default 256. */
   readonly handshakesMax?: number
-  /** Links of newcomers that may be up at once; for the next one the oldest ends. Default 256. */
+  /** Concurrent newcomer links. Beyond this limit the oldest is closed. Default 256. */
   readonly newcomersMax?: number
   /** Links that may be up at once; the next worker or app is refused with ERR_SKEIN_BUSY. Default 16,384. */
   readonly linksMax?: number
-  /** Milliseconds between looks at a link: at most a quarter of `silentAfterMs`. Default 2,000. */
+  /** Milliseconds between keep-alive checks: at most a quarter of `silentAfterMs`. Default 2,000. */
   readonly keepAliveMs?: number
-  /** Milliseconds of silence after which a link is given up; each look past half of it sends a ping. Default 8,000. */
+  /** Milliseconds of silence before a link is dropped. After half this time each check sends a ping. Default 8,000. */
   readonly silentAfterMs?: number
   /** Milliseconds without a call after which a link that we dialled and need no more is closed. Default 30,000. */
   readonly unusedMs?: number
-  /** Calls that last as long as their link, and for which alone nobody needs it. */
+  /** Long-lived methods that do not count as use of a link. */
   readonly lastingCalls?: ReadonlySet<string>
   /** Delay before a kept peer is dialled again: base/backoff. Default 50 to 3,000 ms. */
   readonly redial?: BackoffOptions

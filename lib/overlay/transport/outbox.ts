@@ -11,16 +11,16 @@ const connectionLowBytes = 256 * 1024
 const lossyMaxBytes = 8 * 1024 * 1024
 /** Ordered messages are refused while this much is queued. */
 const orderedMaxBytes = 32 * 1024 * 1024
-/** Answers to questions that cost the other end nothing: for a few bytes sent each costs some hundred of memory. */
+/** Unsent replies to control messages. Each costs the peer a few bytes and costs us a few hundred bytes of memory. */
 const answersMax = 32
-/** With this much queued the other end is taken not to read at all, and the link must go. */
+/** With this much queued, the other end is assumed not to read and the link is dropped. */
 const overrunBytes = 2 * orderedMaxBytes
-/** Of ordered messages: on a slow line a heartbeat waits for one frame at least. */
+/** Ordered messages use small frames, because on a slow line a heartbeat waits for at least one frame. */
 const orderedFrameBytes = framePieceMinBytes
-/** Streams wait while this much is queued: on a slow line it is what their next item waits for. */
+/** Streams pause while this much is queued. A larger queue would delay their next item on a slow line. */
 const roomBytes = 32 * 1024
 
-/** Frames in the order they came, bounded by whoever fills it. */
+/** A FIFO queue of frames. Callers enforce the size limit. */
 class Queue {
   readonly #frames = new BoundedQueue<Uint8Array>(Number.MAX_SAFE_INTEGER, 'refuse')
   bytes = 0
@@ -46,13 +46,16 @@ export interface OutboxWorld {
   readonly connection: Connection
   /** Milliseconds of this process. */
   nowMs(): number
-  /** Asks the other end to say when it has read what went before: see `read`. */
+  /** Asks the other end to acknowledge everything sent so far: see `read`. */
   sendMark(number: number): void
   /** Answers pile up because the other end asks and does not read. */
   overrun(): void
 }
 
-/** What one link has to send: lossy, control and session frames at once, then raft's appends and then the ordered ones, in turn as the connection takes them. */
+/**
+ * A link's send queue. Lossy, control and session frames go out at once. Raft appends and then ordered messages follow as the
+ * connection has room.
+ */
 export class Outbox {
   readonly #connection: Connection
   readonly #overrun: () => void
@@ -62,9 +65,9 @@ export class Outbox {
   readonly #appends = new Queue()
   readonly #ordered = new Queue()
   #room: Deferred<void> | undefined
-  /** Bytes that the connection was given, ever. */
+  /** Total bytes handed to the connection. */
   #givenBytes = 0
-  /** As of when these answers were given to it, those that may not have left yet. */
+  /** The end offsets, in `#givenBytes`, of control replies that may still be buffered. */
   #answers: readonly number[] = []
   #closed = false
   /** Lossy messages dropped because the link was congested. */
@@ -90,7 +93,7 @@ export class Outbox {
     return true
   }
 
-  /** Sends in order, ahead of what else is queued, and never so much at once that a heartbeat would wait for it. False when it was dropped. */
+  /** Queues a Raft append ahead of ordered messages, in frames that heartbeats can overtake. Returns false if it was dropped. */
   sendAppend(message: Uint8Array): boolean {
     if (this.#closed) return false
     const { appends } = channels
@@ -108,7 +111,7 @@ export class Outbox {
     for (const frame of framesOf(this.version, channel, message)) this.#give(frame)
   }
 
-  /** Ahead of everything, for what the other end can ask at will. False when it was not sent: so many wait for one that does not read. */
+  /** Replies to a control message ahead of all queues. Returns false if closed or if `answersMax` replies are still buffered. */
   sendAnswer(channel: Channel, message: Uint8Array): boolean {
     const goneBytes = this.#givenBytes - this.#connection.bufferedBytes
     this.#answers = this.#answers.filter((upToBytes) => upToBytes > goneBytes)
@@ -119,8 +122,8 @@ export class Outbox {
   }
 
   /**
-   * Ahead of everything queued, for what is small and must be in time; within the channel's bound.
-   * @param bound as in `sendOrdered`, of what the connection holds.
+   * Sends a small, urgent message ahead of all queues. The message must fit the channel's limit.
+   * @param bound as in `sendOrdered`, applied to the connection's buffer.
    * @throws {SkeinError} ERR_SKEIN_BUSY
    */
   sendAhead(channel: Channel, message: Uint8Array, bound: 'bounded' | 'always'): void {
@@ -133,7 +136,7 @@ export class Outbox {
 
   /**
    * Queues in order.
-   * @param bound `always` passes over the queue's bound, for messages without which calls could not end.
+   * @param bound `always` ignores the queue's bound, for messages without which calls could not end.
    * @throws {SkeinError} ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE
    */
   sendOrdered(channel: Channel, message: Uint8Array, bound: 'bounded' | 'always'): void {
@@ -156,7 +159,7 @@ export class Outbox {
     return this.#closed || this.#ordered.bytes < roomBytes
   }
 
-  /** Resolves when there is room; all who wait hear of it, and only the first may find it still there. */
+  /** Resolves when there is room. All waiters wake together, so each must check `hasRoom` again. */
   room(): Promise<void> {
     if (this.hasRoom) return Promise.resolve()
     this.#room ??= deferred<void>()

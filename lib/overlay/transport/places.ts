@@ -1,25 +1,25 @@
 import { SkeinError } from '../../base/errors.js'
 import { type Identity, isClient } from '../../security/index.js'
 
-/** So many nodes and clients at least can hold links. */
+/** One node or client gets at most `linksMax / holdersMin` links. */
 const holdersMin = 8
 
 /**
- * How many of a process's places for links each node has, and each client by its certificate: no one of them may take all. Who has a join
- * token gets as many certificates as he likes: so all apps together leave places to others, and all operators.
+ * Link quotas per node and per client certificate, so that no peer can take all links. A join token yields any number of
+ * certificates, so apps and operators also have a quota per role.
  */
 export class Places {
   readonly #limit: number
   readonly #roleMax: number
   readonly #heldBy = new Map<string, number>()
 
-  /** @param linksMax of all together */
+  /** @param linksMax the limit for all links together */
   constructor(linksMax: number) {
     this.#limit = Math.ceil(linksMax / holdersMin)
     this.#roleMax = Math.ceil(linksMax / 2)
   }
 
-  /** This link is up, and has a place until it ends. */
+  /** Counts a link against the quotas until it ends. */
   take({ identity, ended }: { readonly identity: Identity; readonly ended: Promise<unknown> }): void {
     this.#hold(holderOf(identity), ended)
     if (isClient(identity)) this.#hold(identity.role, ended)
@@ -34,10 +34,10 @@ export class Places {
     })
   }
 
-  /** Why this one gets no other place; undefined when it does. */
+  /** Returns an error if the identity has reached a quota. */
   refusal(identity: Identity): SkeinError | undefined {
     const { role } = identity
-    if (role === 'manager' || role === 'newcomer') return undefined // who has no certificate is bounded by itself
+    if (role === 'manager' || role === 'newcomer') return undefined // newcomers have their own limit
     if (isClient(identity) && (this.#heldBy.get(role) ?? 0) >= this.#roleMax) {
       return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${this.#roleMax} links of ${role}s already`, {
         limit: `links of ${role}s`,
@@ -50,7 +50,7 @@ export class Places {
   }
 }
 
-/** A node by its id: it may have a new key as often as it asks. */
+/** Nodes are counted by id, because a node can get any number of new keys. */
 function holderOf({ node, key }: Identity): string {
   return node || key
 }

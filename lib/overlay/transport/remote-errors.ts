@@ -12,7 +12,7 @@ const codeForm = /^ERR_SKEIN_[A-Z_]{1,40}$/
 const messageMaxChars = 1024
 const detailMaxBytes = 2048
 
-/** What the other end is told: the code, the words and the detail, never the stack or the cause. */
+/** Serialises an error's code, message and detail. The stack and the cause are never sent. */
 export function errorToWire(error: unknown, method = ''): WireError {
   const message = messageOf(error).slice(0, messageMaxChars)
   if (!(error instanceof SkeinError)) return { code: 'ERR_SKEIN_REMOTE', message, detail: { method } }
@@ -23,7 +23,7 @@ export function errorToWire(error: unknown, method = ''): WireError {
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
   const words = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', words, { method })
-  // A newer peer's codes pass too: callers match on the text, and the detail is data for people.
+  // Unknown codes from a newer peer pass too. Callers compare codes as strings, and the detail is only displayed.
   const known = code as ErrorCode
   return new SkeinError(known, words, (typeof detail === 'object' && detail !== null ? detail : {}) as ErrorDetail[ErrorCode])
 }
@@ -32,6 +32,6 @@ function small(detail: unknown): boolean {
   try {
     return encode(detail).length <= detailMaxBytes
   } catch {
-    return false // not plain data: the code and the words must do
+    return false // the detail is not serialisable
   }
 }

@@ -5,9 +5,8 @@ import { badMessage, channels, decode, encode, natural, string, type Tally } fro
 export type CallMode = 'call' | 'stream' | 'up'
 
 /**
- * What two ends of a link say to each other about calls. A call's id is made by its caller: even by the end that dialled,
- * odd by the other, so the ids of both directions never meet. `item`, `credit` and `end` run from callee to caller in a
- * `stream` and from caller to callee in an `up`.
+ * The RPC messages of a link. The caller picks the id: even for the dialler and odd for the acceptor, so ids never collide. Items
+ * flow from callee to caller in a `stream` and from caller to callee in an `up`. Credit flows the opposite way.
  */
 export type RpcMessage =
   | {
@@ -25,7 +24,7 @@ export type RpcMessage =
   | { readonly type: 'credit'; readonly id: number; readonly grantedBytes: number }
   | { readonly type: 'end'; readonly id: number }
 
-/** On the wire a message is [number, id, …]: the place in this list is the number, for ever. */
+/** A message is encoded as [type index, id, …], so the order of this list must never change. */
 const types = ['call', 'result', 'error', 'cancel', 'item', 'credit', 'end'] as const
 const modes = ['call', 'stream', 'up'] as const
 const methodMaxChars = 100
@@ -34,12 +33,12 @@ export function encodeRpc(message: RpcMessage): Uint8Array {
   return encode([types.indexOf(message.type), message.id, ...fieldsOf(message)])
 }
 
-/** Before it is read: whether it is surely an answer. By its first byte a short list, by the second its first value. */
+/** Recognises a result without decoding it: a MessagePack fixarray whose first element is the `result` type. */
 export function isResult([list = 0, type = 0]: Uint8Array): boolean {
   return list >> 4 === 9 && type === types.indexOf('result')
 }
 
-/** Who asks for what, read from the first bytes of a call. undefined: another message, or one that is not written as ours are. */
+/** Reads the id and method from the first bytes of a call. Undefined for other messages and for unusual encodings. */
 export function headOfCall(bytes: Uint8Array): { readonly id: number; readonly method: string } | undefined {
   const [list, type] = bytes
   if (list !== 0x96 || type !== types.indexOf('call')) return undefined

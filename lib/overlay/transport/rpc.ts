@@ -9,7 +9,7 @@ import { afterFairly } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
 
-/** Where a call and its answer travel: `session` goes ahead of all that waits on `rpc`, and is for heartbeats alone. */
+/** The channel of a call and its reply. `session` overtakes the `rpc` queue and is only for heartbeats. */
 export type CallChannel = 'rpc' | 'session'
 
 export interface CallOptions {
@@ -17,9 +17,9 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   /** Milliseconds until the call rejects with ERR_SKEIN_TIMEOUT. Default 30,000; none for `stream` and `streamUp`. */
   readonly deadlineMs?: number | undefined
-  /** Of a `call`. Default `rpc`. */
+  /** Applies to `call` only. Default `rpc`. */
   readonly channel?: CallChannel | undefined
-  /** Values in one item of a `stream`: with more the other end breaks the protocol. For what a node may answer that is not trusted. */
+  /** Limit on the values in one stream item, for untrusted peers. Exceeding it is a protocol violation. */
   readonly itemValuesMax?: number | undefined
 }
 
@@ -31,7 +31,7 @@ export interface RpcLink {
   readonly binding: Uint8Array
   /** The wire version both ends agreed on. */
   readonly version: number
-  /** Whether the other end would still be let in as what it is: its certificate may have ended since, or its root been retired. */
+  /** Whether the peer's certificate is still valid for its role. It may have expired, or its root may have been retired. */
   readonly isStillBelieved: boolean
   /** @throws {SkeinError} what the handler threw; ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, ERR_SKEIN_LINK_LOST, ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE */
   call(method: string, params: unknown, options?: CallOptions): Promise<unknown>
@@ -46,13 +46,13 @@ export interface RpcContext {
   readonly identity: Identity
   /** For calling back. */
   readonly link: RpcLink
-  /** Of the connection the call came by: a proof made over it was made by the caller, for this call's link. */
+  /** The channel binding of the call's connection. A proof over it is valid only for this caller and link. */
   readonly binding: Uint8Array
   /** Fires when the caller gives up, or the link goes down. */
   readonly signal: AbortSignal
   /** Milliseconds the caller waits, from when the call arrived; undefined when it does not say. */
   readonly deadlineMs: number | undefined
-  /** What `streamUp` sends; empty otherwise. Read slowly, it slows the sender. */
+  /** The chunks of a `streamUp`, or empty for other calls. Reading slowly applies backpressure. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -69,16 +69,16 @@ export interface RpcWorld {
   readonly handlers: RpcHandlers
   /** Whether the other end may call this at all. */
   authorize(verb: string): SkeinError | undefined
-  /** Why the other end is not asked this: see `refuseToAsk`. */
+  /** Returns an error if this call must not be sent to the other end: see `refuseToAsk`. */
   refuseToAsk(verb: string): SkeinError | undefined
   readonly clock: Clock
   /** @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void
   /** Whether the link has room now, or is down. */
   hasRoom(): boolean
-  /** Resolves when it has room again, for one of those who wait. */
+  /** Resolves when the link has room again, possibly for only one waiter. */
   room(): Promise<void>
-  /** A handler met a bug of ours. */
+  /** A handler threw a `SkeinBug`. */
   fault(error: SkeinBug): void
 }
 
@@ -86,7 +86,7 @@ interface Outgoing {
   readonly method: string
   readonly channel: CallChannel
   readonly itemValuesMax: number
-  /** Settles a `call` or `up`; never used by a `stream`, whose inlet tells everything. */
+  /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
   readonly result: Deferred<unknown>
   readonly inlet?: Inlet
   readonly outlet?: Outlet
@@ -97,42 +97,42 @@ interface Outgoing {
 interface Incoming {
   readonly method: string
   readonly sizeBytes: number
-  /** By which it came and is answered. */
+  /** The channel of the request and its reply. */
   readonly channel: CallChannel
   readonly abort: AbortController
   readonly inlet: Inlet | undefined
   readonly outlet: Outlet | undefined
-  /** Nobody waits for what comes of it any more. */
+  /** The caller cancelled or the link closed, so the result is discarded. */
   isDropped: boolean
 }
 
 const callsMax = 1024
-/** Between managers: one passes on what all its clients and workers ask, and none of these may use up the places of the others. */
+/** The call limit between managers. A manager relays for all its clients and workers, and none of them may exhaust the limit. */
 const relayedMax = 16 * callsMax
 
 function callsMaxOf(role: LinkRole, method: string): number {
   if (role !== 'manager') return callsMax
-  // Workers' sessions go on where clients ask for more than there is room for.
+  // Extra room keeps worker sessions running when client calls reach the limit.
   return method.startsWith('relay.') ? relayedMax + callsMax : relayedMax
 }
 
-/** Values in one message, which are built before it is known what is asked. A newcomer asks one short question. */
+/** Limit on the values in one message, which are decoded before the method is known. A newcomer needs only a short request. */
 function valuesMaxOf(role: LinkRole): number | undefined {
   if (role === 'manager') return undefined
   return role === 'newcomer' ? 2_000 : 1_000_000
 }
 
-/** Values in one request to the control server. Building a million takes a second, in which a manager answers nobody. */
+/** Limit on the values in one control request. Decoding a million would block a manager for a second. */
 const controlValuesMax = 210_000
 const listValuesMax = 4_000_000
-/** What a value takes in memory besides its bytes, about. */
+/** The approximate memory overhead of a decoded value. */
 const valueBytes = 64
 
-/** Parameters of calls under way, together: a thousand large ones would be more than this process can hold. */
+/** Total parameter size of the calls being served. A thousand large calls would otherwise exhaust memory. */
 const callsMaxBytes = 64 * 1024 * 1024
 const deadlineDefaultMs = 30_000
 const chunkMaxBytes = 64 * 1024
-/** More than an item takes besides its value. */
+/** Upper bound for an item's encoding overhead. */
 const itemHeadBytes = 1024
 
 /** Calls and streams in both directions over one link. */
@@ -149,7 +149,7 @@ export class Rpc {
     this.#nextId = world.side === 'dialler' ? 2 : 1
   }
 
-  /** Whether calls are under way, in either direction, besides those of these methods. */
+  /** Whether any call is pending in either direction, ignoring the methods in `besides`. */
   isBusy(besides: ReadonlySet<string>): boolean {
     const served = [...this.#incoming.values()].filter(({ isDropped }) => !isDropped)
     return [...this.#outgoing.values(), ...served].some(({ method }) => !besides.has(method))
@@ -190,11 +190,11 @@ export class Rpc {
     return result.promise
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE: the other end does not keep to the protocol, the link must go */
+  /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE: the other end violated the protocol, and the link must be closed */
   receive(bytes: Uint8Array, channel: CallChannel): void {
     const { role } = this.#world.link.identity
     const tally = { values: 0 }
-    // What was asked of a worker may be a list of everything there is.
+    // A worker's reply to a control call may list every object in the cluster.
     const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#asksForLists
     const valuesMax = isList ? listValuesMax : valuesMaxOf(role)
     if (this.#refuseUnread(bytes, valuesMax)) return
@@ -212,7 +212,7 @@ export class Rpc {
       case 'error': {
         const call = this.#outgoing.get(id)
         const error = errorFromWire(message.code, message.message, message.detail, call?.method ?? '')
-        // In its turn: what was sent before it is read before it.
+        // The reader gets the buffered items before the error.
         call?.inlet?.end(error)
         this.#settle(id, error)
         break
@@ -221,7 +221,7 @@ export class Rpc {
         this.#drop(id, new SkeinError('ERR_SKEIN_ABORTED', 'the caller gave up', { what: 'call' }))
         break
       case 'item': {
-        // What is sent up to a handler comes in chunks; what we asked for as the other end gives it.
+        // Uploads must come in bounded chunks. Items of a stream that we requested may be larger.
         if (!this.#isOurs(id) && bytes.length > chunkMaxBytes + itemHeadBytes)
           throw badMessage('rpc.item', 'a smaller chunk', undefined)
         if (tally.values > (this.#outgoing.get(id)?.itemValuesMax ?? tally.values))
@@ -242,9 +242,9 @@ export class Rpc {
     }
   }
 
-  /** A request with too many values is answered without being built: a link that is cut instead would make its sender try again. */
+  /** Rejects a request with too many values without decoding it. Closing the link instead would make the sender retry. */
   #refuseUnread(bytes: Uint8Array, linkMax: number | undefined): boolean {
-    // Each value takes a byte at least. A newcomer that sends so much is no member by mistake.
+    // Each value takes at least one byte. No honest newcomer sends this much, so newcomers get no such reply.
     if (linkMax === undefined || bytes.length <= controlValuesMax || this.#world.link.identity.role === 'newcomer') return false
     const head = headOfCall(bytes)
     if (head === undefined || this.#isOurs(head.id) || this.#incoming.has(head.id)) return false
@@ -282,7 +282,7 @@ export class Rpc {
     const refusal = this.#world.refuseToAsk(method)
     if (refusal !== undefined) throw refusal
     if (this.#outgoing.size >= callsMaxOf(this.#world.link.identity.role, method)) throw tooMany('awaiting an answer')
-    // Longer than a timer can wait is no deadline.
+    // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = wishedMs === undefined || wishedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(wishedMs))
     const id = this.#nextId
     this.#world.send(encodeRpc({ type: 'call', id, mode, method, params, deadlineMs: deadlineMs ?? 0 }), 'bounded', channel)
@@ -306,7 +306,7 @@ export class Rpc {
         signal?.removeEventListener('abort', onAbort)
       },
     }
-    // A stream's outcome is told by its inlet; nobody may be listening here.
+    // Streams never await this promise, so prevent an unhandled rejection.
     outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
     return outgoing
@@ -324,7 +324,7 @@ export class Rpc {
     if (this.#outgoing.has(id)) this.#send({ type: 'end', id })
   }
 
-  /** Ends our own call, telling the other end; nothing happens when it is over already. */
+  /** Cancels an outgoing call and notifies the other end. Does nothing if the call has ended. */
   #giveUp(id: number, error: unknown): void {
     const call = this.#outgoing.get(id)
     if (call === undefined) return
@@ -371,7 +371,7 @@ export class Rpc {
       identity: link.identity,
       link,
       binding: link.binding,
-      // Made when it is asked for: a signal costs more than the rest of a small call, and most handlers need none.
+      // Created lazily: a signal costs more than the rest of a small call, and most handlers need none.
       get signal() {
         return call.abort.signal
       },
@@ -387,7 +387,7 @@ export class Rpc {
     return this.#world.authorize(method)
   }
 
-  /** Never rejects: whatever goes wrong is told to the caller. */
+  /** Never rejects. Errors are sent to the caller. */
   async #run(id: number, call: Incoming, method: string, handle: () => ReturnType<RpcHandler>): Promise<void> {
     try {
       const answer = await handle()
@@ -412,7 +412,7 @@ export class Rpc {
   async #sendItems(id: number, outlet: Outlet, items: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
     const iterator = items[Symbol.asyncIterator]()
     let over = false
-    // Tells a source that may wait for nothing of ours to let go; how it ends no longer matters to anyone.
+    // Stop the source explicitly, because it may ignore the signal. Its result no longer matters.
     const leave = (): void => {
       if (!over) iterator.return?.().then(undefined, () => undefined)
       over = true
@@ -420,14 +420,14 @@ export class Rpc {
     signal.addEventListener('abort', leave, { once: true })
     try {
       for (;;) {
-        // Asked for when it can go: a source that says how things stand then says how they stand when it is sent.
+        // Pull an item only when it can be sent, so that a source of snapshots yields its latest state.
         await outlet.ready()
         await this.#world.room()
         if (signal.aborted) return
         const item = await nextOf(iterator, () => {
           over = true
         })
-        // One change may wake a thousand sources that had room while there was nothing to say.
+        // Check again, because one change may wake a thousand sources that all saw room earlier.
         while (!this.#world.hasRoom()) await this.#world.room()
         if (signal.aborted || item.done) return
         this.#sendItem(id, outlet, item.value)
@@ -444,7 +444,7 @@ export class Rpc {
     this.#world.send(bytes, 'always', 'rpc')
   }
 
-  /** Ends a call served here without an answer. It keeps its place until its handler has ended: who gives up a thousand calls may not begin others. */
+  /** Aborts an incoming call without a reply. The call counts until its handler ends, so cancelling cannot bypass the limit. */
   #drop(id: number, error: SkeinError): void {
     const call = this.#incoming.get(id)
     if (call === undefined || call.isDropped) return
@@ -463,7 +463,7 @@ export class Rpc {
     if (this.#flowOf(id) !== undefined) this.#send({ type: 'credit', id, grantedBytes })
   }
 
-  /** Small messages that end or open something: their number is bounded by the calls they belong to. */
+  /** Sends a small protocol message regardless of the queue limit. The number of calls bounds these messages. */
   #send(message: RpcMessage, channel: CallChannel = 'rpc'): void {
     if (this.#closed === undefined) this.#world.send(encodeRpc(message), 'always', channel)
   }
@@ -487,7 +487,7 @@ async function* chunksOf(inlet: Inlet | undefined): AsyncGenerator<Uint8Array, v
   }
 }
 
-/** The next item; `onEnd` is told when the source is over, by itself or by an error, and must not be told to return. */
+/** Returns the next item. Calls `onEnd` if the source finishes or throws, after which `return` must not be called on it. */
 async function nextOf(iterator: AsyncIterator<unknown>, onEnd: () => void): Promise<IteratorResult<unknown>> {
   try {
     const item = await iterator.next()

@@ -6,37 +6,37 @@ export interface StuckWorld {
   readonly clock: Clock
   /** The link to this peer, if it is up. */
   link(node: string): Link | undefined
-  /** Dials the peer, whatever links there are; the new one takes the place of the one there was. */
+  /** Dials the peer even if a link exists. The new link replaces the old link. */
   dial(node: string, deadlineMs: number, signal: AbortSignal): Promise<unknown>
 }
 
-/** What lives answers well within this. */
+/** A healthy link answers a probe well within this time. */
 const answerMs = 500
-/** The first dial is given up after this, the next after twice as long: a lost request to connect is sent again after a second, then two, then four. */
+/** The first dial's timeout, doubled for each retry. TCP resends a lost SYN after one second, then two, then four. */
 const dialMs = 1_500
-/** From one dial to the next, however soon it fails. */
+/** The minimum interval between dials. */
 const leastMs = 500
 
 /**
- * What is lost on the way TCP sends again at doubling intervals: after a cut of four seconds a link may stay silent for another four. Who
- * waits for an answer over it has another link dialled, which takes its place unless the old one answers before that.
+ * Replaces links that are stuck in TCP's exponential backoff. After a four-second outage a link may stay silent for four more.
+ * When a caller reports no answer, a new link is dialled and takes over unless the old link answers first.
  */
 export class StuckLinks {
   readonly #world: StuckWorld
-  /** By node; each with the way to end its dials. */
+  /** The abort controller of each node's replacement dials. */
   readonly #doubts = new Map<string, AbortController>()
 
   constructor(world: StuckWorld) {
     this.#world = world
   }
 
-  /** Any number of times. */
+  /** Probes the node's link and replaces it if no answer comes. Idempotent. */
   doubt(node: string): void {
     const link = this.#world.link(node)
     if (link === undefined || this.#doubts.has(node)) return
     const over = new AbortController()
     this.#doubts.set(node, over)
-    // Not any sign of life: each direction waits for its own lost packets, and it is ours that somebody needs.
+    // Wait for the probe's answer, not just any traffic. Each direction retransmits separately, and the caller needs ours.
     void Promise.race([link.answer(), link.ended]).then(() => over.abort())
     void this.#replace(node, link, over.signal).finally(() => {
       if (this.#doubts.get(node) === over) this.#doubts.delete(node)
@@ -47,7 +47,7 @@ export class StuckLinks {
     return this.#doubts.has(node)
   }
 
-  /** Nobody needs the link any more. */
+  /** Stops replacing a link that is no longer needed. */
   forget(node: string): void {
     this.#doubts.get(node)?.abort()
     this.#doubts.delete(node)
@@ -62,10 +62,10 @@ export class StuckLinks {
       const atLeast = pause(clock, leastMs, signal)
       try {
         await this.#world.dial(node, deadlineMs, signal)
-        // Both ends may have kept the old one, as young as it is: see `LinkPool`.
+        // Both ends may have kept the old link if it is recent: see `LinkPool`.
         if (isStuck()) await pause(clock, deadlineMs, signal)
       } catch {
-        // It is the old link that counts, until there is another.
+        // The old link stays in use until a dial succeeds.
       }
       await atLeast
     }

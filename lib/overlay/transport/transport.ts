@@ -2,40 +2,40 @@ import { SkeinError } from '../../base/errors.js'
 import type { Credentials } from '../../security/index.js'
 
 /**
- * What the end of a connection, or a dial that failed, says about the process at the other end.
+ * What a closed connection or failed dial reveals about the remote process.
  *
- * - `refused`: its machine answered that nobody listens there; the process is most likely dead.
- * - `reset`: the connection ended without a goodbye; the process most likely died.
- * - `closed`: it, or we, said goodbye.
- * - `silent`: no answer in time: paused, cut off, or its machine is down. No evidence of death.
- * - `local`: our own network or name service failed. Says nothing about the other end.
+ * - `refused`: the host reports that the port is closed. The process is probably dead.
+ * - `reset`: the connection broke. The process probably died.
+ * - `closed`: one end closed gracefully.
+ * - `silent`: a timeout. The process may be paused, partitioned or on a dead host, so this is no evidence of death.
+ * - `local`: our own network or resolver failed, which reveals nothing.
  */
 export type Evidence = 'refused' | 'reset' | 'closed' | 'silent' | 'local'
 
-/** How a connection ended; `reason` is what the closing end said, for people. */
+/** How a connection ended. `reason` is the closing end's explanation, for display. */
 export interface ConnectionEnd {
   readonly evidence: Evidence
   readonly reason: string
 }
 
-/** Whoever uses a connection. Never called before `Connection.open`, and never after `closed`. */
+/** A connection's callbacks. Never called before `Connection.open`, and never after `closed`. */
 export interface ConnectionUser {
   message(bytes: Uint8Array): void
   /** Bytes have left: there is room for more. */
   drained(): void
-  /** Once, last. */
+  /** Called once, after all other callbacks. */
   closed(end: ConnectionEnd): void
 }
 
-/** Two ends and messages between them: whole, in order, not twice; lost only when the connection ends. */
+/** A connection that delivers whole messages in order and at most once. Messages are lost only when it ends. */
 export interface Connection {
-  /** The other end's address, for people. */
+  /** The other end's address, for display. */
   readonly remote: string
-  /** DER of the certificate whose key the other end proved to hold; undefined when it showed none. Whether to believe it is for the user to say. */
+  /** The peer's certificate in DER, if it sent one. The peer holds its key, but the caller must check whether it is trusted. */
   readonly certificate: Uint8Array | undefined
   /** DER of the certificate that this end showed; undefined when it showed none. */
   readonly shown: Uint8Array | undefined
-  /** Keying material that both ends of this connection have and nobody else: what is proved over it is proved on no other connection. */
+  /** The channel binding: keying material known only to the two ends. A proof over it is invalid on any other connection. */
   readonly binding: Uint8Array
   /** Bytes taken by `send` that have not left this process yet. */
   readonly bufferedBytes: number
@@ -43,9 +43,9 @@ export interface Connection {
   open(user: ConnectionUser): void
   /** Never throws and never waits; after the end it does nothing. */
   send(message: Uint8Array): void
-  /** Sends what was taken, says goodbye, ends when the other end agrees. At most 123 bytes of `reason` arrive. */
+  /** Flushes buffered messages and closes gracefully. At most 123 bytes of `reason` arrive. */
   close(reason: string): void
-  /** Ends at once, without a goodbye. */
+  /** Ends the connection at once, without a closing handshake. */
   destroy(): void
 }
 
@@ -55,27 +55,27 @@ export interface Listener {
   readonly address: string
   /** Connections that ended or were cut off before they were handed over: too slow, too many, not for us. */
   readonly turnedAway: number
-  /** Takes no more; resolves once every connection taken here has ended (the user of each closes it). */
+  /** Stops accepting. Resolves once the users of all accepted connections have closed them. */
   close(): Promise<void>
 }
 
-/** The network as links need it. Bodies: WebSocket, and a switchboard in memory; both pass `lib/testing/transport-suite`. */
+/** The network under the links. The WebSocket and in-memory implementations both pass `lib/testing/transport-suite`. */
 export interface Transport {
   /**
-   * @param credentials what to show, as they are at this moment.
-   * @throws {SkeinError} ERR_SKEIN_UNREACHABLE (see `evidenceOf`), ERR_SKEIN_OTHER_CLUSTER (it answers, and not to our cluster's name),
-   * ERR_SKEIN_ABORTED, ERR_SKEIN_INVALID_OPTION (not an address)
+   * @param credentials read at the time of the dial.
+   * @throws {SkeinError} ERR_SKEIN_UNREACHABLE (see `evidenceOf`), ERR_SKEIN_OTHER_CLUSTER (the listener rejects our cluster's
+   * name), ERR_SKEIN_ABORTED, ERR_SKEIN_INVALID_OPTION (not an address)
    */
   dial(address: string, credentials: Credentials, signal: AbortSignal): Promise<Connection>
   /**
    * @param address `host:port`; port 0 takes a free one.
-   * @param credentials what to show to each that comes, as they are then; nobody is taken while they hold no certificate.
+   * @param credentials read for each connection. Connections are refused while there is no certificate.
    * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION
    */
   listen(address: string, credentials: Credentials, accept: (connection: Connection) => void): Promise<Listener>
 }
 
-/** Of a listener that does not answer to the name we asked for: whoever it is, it knows our cluster by none of its roots. */
+/** The error for a listener that rejects our server name, which means that it has none of our cluster's roots. */
 export function strange(
   address: string,
   { cluster, serverName }: Credentials,
@@ -85,7 +85,7 @@ export function strange(
   return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster ?? serverName, theirs: 'unknown' }, { cause })
 }
 
-/** What a dial says where nobody listens. */
+/** The error for a dial to a closed port. */
 export function refused(address: string): SkeinError<'ERR_SKEIN_UNREACHABLE'> {
   const cause = Object.assign(new Error(`connect ECONNREFUSED ${address}`), { code: 'ECONNREFUSED' })
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${cause.message}`, { address }, { cause })

@@ -22,14 +22,14 @@ export interface WsTransportOptions {
   readonly clock: Clock
   /** Milliseconds a connected socket may take through TLS and the WebSocket upgrade. Default 5,000. */
   readonly upgradeTimeoutMs?: number
-  /** Sockets that may be between connected and upgraded at once; for the next one the oldest is cut off. Default 256. */
+  /** Sockets that may await their upgrade at once. Beyond this limit the busiest address loses its oldest. Default 256. */
   readonly upgradesMax?: number
 }
 
 /**
- * WebSocket over mutual TLS 1.3. TLS proves that each end holds the key of the certificate it shows; whether that
- * certificate is believed is said above, in the handshake of the link, where both ends can hear why not. A dialler must ask for
- * a name that only the cluster knows: to everybody else this port has no certificate, and tells nothing but that it speaks TLS.
+ * WebSocket over mutual TLS 1.3. TLS proves only that each end holds its certificate's key. The link handshake checks trust,
+ * because it can explain a refusal. A dialler must send a server name that only the cluster knows. Other clients get no
+ * certificate and learn only that the port speaks TLS.
  */
 export class WsTransport implements Transport {
   readonly #options: Required<WsTransportOptions>
@@ -51,13 +51,13 @@ export class WsTransport implements Transport {
         port,
         autoSelectFamilyAttemptTimeout: nextAddressAfterMs,
         secureContext: credentials.context(),
-        // Not by Node: its refusal would be an alert, without a word of why.
+        // The link handshake verifies the certificate. Node would refuse with a TLS alert that gives no reason.
         rejectUnauthorized: false,
       }
       const tls = connectNamed(options, credentials.serverName)
-      // Compression off: frames are small or already dense, and its memory per socket is large.
-      // Where it leads the socket knows already. Not every host:port is a URL (a zone, a name of digits), and what is none would be thrown
-      // after the socket was made, with nobody to hear of its end.
+      // Compression is off: frames are small or already dense, and compression needs much memory per socket.
+      // The URL is a placeholder, as the socket has the real address. Some addresses (IPv6 zones, numeric names) are invalid in
+      // URLs and would throw here, leaving the socket without an error handler.
       const socket = new WebSocket('wss://skein', subprotocol, {
         perMessageDeflate: false,
         maxPayload: frameMaxBytes,
@@ -76,7 +76,7 @@ export class WsTransport implements Transport {
         socket.off('error', onError)
         resolve(new WsConnection(socket, tls, target))
       })
-      // Stays after an abort: terminating a socket that is still connecting reports an error once more.
+      // This listener stays after an abort: terminating a socket that is still connecting reports an error once more.
       const onError = (cause: Error): void => {
         signal.removeEventListener('abort', onAbort)
         reject(isStrange(cause) ? strange(target, credentials, cause) : unreachable(target, cause))
@@ -106,12 +106,12 @@ class WsListener implements Listener {
     maxPayload: frameMaxBytes,
     handleProtocols: (offered) => (offered.has(subprotocol) ? subprotocol : false),
   })
-  // Node's own timeouts for slow requests look only every 30 s; ours below bounds the whole way to the upgrade.
+  // Node checks its request timeouts only every 30 s, so `#watchUpgrade` enforces the deadline instead.
   readonly #http = createHttpServer({ headersTimeout: 0, requestTimeout: 0, maxHeaderSize: 8192 }, (_request, response) => {
     response.writeHead(426, { connection: 'close' }).end()
   })
   readonly #server = createServer({ noDelay: true })
-  /** Sockets on their way to the upgrade, the oldest first; each with whose it is and what ends the watch over it. */
+  /** Sockets awaiting their upgrade, oldest first, each with its remote address and a function that cancels its deadline. */
   readonly #upgrading = new Map<Duplex, { readonly from: string | undefined; readonly end: () => void }>()
   #closing: Promise<void> | undefined
   turnedAway = 0
@@ -133,7 +133,7 @@ class WsListener implements Listener {
     const asked = formatHostPort({ host, port })
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', (error) => reject(listenError(asked, error)))
-      // A worker of node:cluster (and so of pm2) would else share one socket with all others, and links would reach any of them.
+      // Without `exclusive`, workers of node:cluster (and pm2) share one socket, and a link could reach any of them.
       this.#server.listen({ host, port, exclusive: true }, resolve)
     })
     this.#server.removeAllListeners('error')
@@ -147,7 +147,7 @@ class WsListener implements Listener {
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#server.close(() => resolve())
-      // Their watches end now: the port is free as soon as the system's sockets are closed, and these tell of it later.
+      // Cancel the deadlines now, because the server may report its close before these sockets do.
       for (const socket of [...this.#upgrading.keys()]) {
         this.#settle(socket)
         socket.destroy()
@@ -157,7 +157,7 @@ class WsListener implements Listener {
   }
 
   #secure(raw: Socket): void {
-    raw.on('error', () => undefined) // its end is what counts
+    raw.on('error', () => undefined) // the close event handles cleanup
     if (this.#credentials.certificate === undefined || this.#closing !== undefined) {
       this.turnedAway++
       raw.destroy()
@@ -191,8 +191,8 @@ class WsListener implements Listener {
   }
 
   /**
-   * Who is honest is through in a few round trips, and has one or two of them: of the address with the most the oldest is the least likely
-   * to be. The oldest of all may be somebody far away.
+   * Picks the socket to evict: the oldest from the address with the most sockets. Honest peers have only one or two, for a few
+   * round trips. The oldest socket overall may just belong to a distant peer.
    */
   #leastLikely(): Duplex | undefined {
     const counts = new Map<string | undefined, number>()
@@ -236,7 +236,7 @@ class WsConnection implements Connection {
     this.shown = tls.getX509Certificate()?.raw
     this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
     this.#socket = socket
-    // Nothing may arrive before there is somebody to take it.
+    // Pause until `open` supplies a receiver.
     socket.pause()
     socket.on('message', (data) => this.#user?.message(data as Buffer))
     socket.on('error', (error) => {
@@ -258,13 +258,13 @@ class WsConnection implements Connection {
 
   send(message: Uint8Array): void {
     this.#socket.send(message, { binary: true }, () => {
-      // An error here is followed by `close`, which tells the story.
+      // A send error is followed by `close`, which reports it.
       if (this.#end === undefined) this.#user?.drained()
     })
   }
 
   close(reason: string): void {
-    // A paused socket would never read the other end's goodbye.
+    // A paused socket would never read the other end's close frame.
     this.#socket.resume()
     this.#socket.close(1000, shortened(reason))
   }
@@ -284,8 +284,9 @@ class WsConnection implements Connection {
 }
 
 /**
- * As an option, a name is first tried against Node's pattern of IPv6 addresses, whose first use takes a process 10 ms: a twentieth of what
- * it takes a member to start. Only as an option it is known to the sockets that Node makes for each further address of a host.
+ * Connects with a server name, avoiding the `servername` option for IP addresses. Node tests that option against an IPv6 regex
+ * whose first use costs 10 ms, a twentieth of a member's start. Host names need the option, because only it reaches the sockets
+ * that Node creates for further addresses.
  */
 function connectNamed(options: ConnectionOptions & { readonly host: string }, servername: string): TLSSocket {
   if (isIP(options.host) === 0 || !('setServername' in TLSSocket.prototype)) return connect({ ...options, servername })
@@ -294,7 +295,7 @@ function connectNamed(options: ConnectionOptions & { readonly host: string }, se
   return socket
 }
 
-/** Bytes of a reason that fit into the frame which says goodbye (RFC 6455 §5.5); it may quote the other end, in any script. */
+/** The longest reason in a close frame (RFC 6455 §5.5). Counted in bytes, as a reason may quote non-ASCII text from the peer. */
 const reasonMaxBytes = 123
 
 function shortened(reason: string): string {
@@ -309,14 +310,14 @@ function shortened(reason: string): string {
 
 function unreachable(address: string, cause: Error): SkeinError {
   const words = cause instanceof AggregateError ? messageOf(cause.errors.at(-1)) : messageOf(cause)
-  // OpenSSL's words for an answer that is no TLS at all.
+  // OpenSSL reports a reply that is not TLS with this message.
   const why = words.includes('wrong version number') ? 'another program listens there: it speaks no TLS' : words
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${why}`, { address }, { cause })
 }
 
 /** The alert of a TLS server that has no certificate for the name we asked for. */
 function isStrange(error: Error): boolean {
-  // EPROTO when the request was being written already, else a code of its own: only the words are the same (RFC 8446 §6.2).
+  // Match the message (RFC 8446 §6.2), because the code varies: it is EPROTO if the request was already being written.
   return error.message.includes('SSL alert number 40')
 }
 

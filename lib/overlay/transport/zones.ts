@@ -3,8 +3,8 @@ import { networkInterfaces } from 'node:os'
 const zoneForm = /:[^%]*%(.+)$/
 
 /**
- * The zone of `fe80::1%eth0` where this machine has no network of that name; undefined for every other host. Node passes over such a zone, and
- * would look for the address on any network there is: who has it there is somebody else.
+ * Returns the zone of an address like `fe80::1%eth0` if this machine has no such interface, or else undefined. Node ignores an
+ * unknown zone and might reach a different host with that address on another network.
  */
 export function foreignZone(host: string, networks: () => object = networkInterfaces): string | undefined {
   const zone = zoneForm.exec(host)?.[1]

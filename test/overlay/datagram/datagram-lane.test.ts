@@ -278,7 +278,7 @@ t.test('who only claims to be a member, under whatever key of the ring, leaves n
     for (const later of [0, 1]) {
       const forged = Buffer.from(genuine())
       forged[1] = id ?? 0
-      forged[17] = 1 + later // its start: this one, and one to come
+      forged[17] = 1 + later // the sender's epoch: the current one, then a future one
       forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1
       t.same(receiver.open(forged), { ok: false, reason: 'bad-seal' })
       t.same([receiver.senders, receiver.keys], [1, 1])
@@ -287,7 +287,7 @@ t.test('who only claims to be a member, under whatever key of the ring, leaves n
   t.ok(receiver.open(genuine()).ok)
 })
 
-/** Never the packet itself. */
+/** The result must differ from the original packet. */
 function mutate(packet: Uint8Array, random: () => number): Uint8Array {
   const bytes = Buffer.from(packet)
   switch (below(random, 6)) {
@@ -303,7 +303,7 @@ function mutate(packet: Uint8Array, random: () => number): Uint8Array {
       return bytes
     }
     case 4: {
-      // Header fields, as somebody would who knows the layout.
+      // Change header fields, like a sender that knows the layout.
       const at = below(random, 24)
       bytes[at] = (bytes[at] ?? 0) + 1 + below(random, 255)
       return bytes
@@ -341,7 +341,7 @@ t.test(
       return [b.heard.length - before[1], a.heard.length - before[0]]
     }
     t.same(exchange(), [1, 1])
-    // b is away; a's side rotates once: what was next is primary now, and b holds it.
+    // While b is away, a rotates once. The next key becomes primary, and b already holds that key.
     const once = rotateKeyring(firstRing, randomBytes(32), 12)
     a.ring = once
     t.same(exchange(), [1, 1], 'each opens the other’s key')
@@ -399,7 +399,7 @@ t.test('over UDP: whatever a stranger sends to the port, nothing comes back', as
   for (const bytes of sent) await new Promise((resolve) => stranger.send(bytes, Number(port), host, resolve))
   const count = (): number => Object.values(lane.counters.dropped).reduce((sum, each) => sum + each, 0)
   while (count() < sent.length) await new Promise((resolve) => setImmediate(resolve))
-  // Had it answered the last one, that would be here before the answer to a member.
+  // A reply to the last packet would have arrived before the reply to a member.
   const member = new DatagramLane(await UdpSocket.bind('127.0.0.1:0'), {
     node: 'aaaaaaaaaaaa',
     cluster,

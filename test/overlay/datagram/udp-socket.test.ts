@@ -11,7 +11,7 @@ async function bind(t: Test, address: string): Promise<DatagramSocket> {
   return socket
 }
 
-/** Sends until one arrives, as a name is known only after its first packet, and tells from where and what. */
+/** Sends until a packet arrives, because the first packet only starts the name lookup. Returns its source and content. */
 async function exchange(from: DatagramSocket, to: string, at: DatagramSocket): Promise<{ from: string; text: string }> {
   const arrived = new Promise<{ from: string; text: string }>((resolve) =>
     at.open((from, bytes) => {

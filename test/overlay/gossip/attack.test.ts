@@ -1,4 +1,4 @@
-/** What a worker whose key was stolen may send to a manager that holds everybody's rows, and what comes of it. Messages go through their bytes. */
+/** How a manager handles gossip from a worker whose key was stolen. All messages are encoded and decoded. */
 import t from 'tap'
 import { below, pick, type Random, seededRandom } from '../../../lib/base/random.js'
 import { answersMaxBytes } from '../../../lib/overlay/gossip/answer-budget.js'
@@ -11,7 +11,7 @@ import { defaultSpaceTiming, ownerMaxBytes, ownerMaxRows, Space } from '../../..
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { natural } from '../../../lib/wire/decode.js'
 
-/** A manager: workers speak of themselves, managers of everybody. */
+/** A manager that accepts a worker's own rows, and any rows from other managers. */
 function manager(): Space {
   return new Space({
     scope: 's',
@@ -37,7 +37,7 @@ function deltas(owner: string, epoch: number, from: number, rows: readonly Row[]
   return { type: 'deltas', scope: 's', deltas: [delta], push: true }
 }
 
-/** Rows without end, three of 16 KB a message. */
+/** A flood of rows: three of 16 KB per message. */
 function flood(space: Space, epoch: number, messages: number): void {
   for (let at = 0; at < messages; at++) {
     const rows = [1, 2, 3].map((step) => {
@@ -87,7 +87,7 @@ t.test('rows that are put in doubt by one reset after another weigh on', async (
   t.notOk(space.holds('w1'))
 })
 
-/** The least time that one of several rounds takes: what others do on the machine at the same time is not in it. */
+/** The fastest of several rounds, which excludes noise from other processes. */
 function leastMs(rounds: number, act: (round: number) => void): number {
   let leastMs = Number.POSITIVE_INFINITY
   for (let round = 0; round < rounds; round++) {
@@ -98,7 +98,7 @@ function leastMs(rounds: number, act: (round: number) => void): number {
   return leastMs
 }
 
-/** A manager that holds so many rows of w1, and the version of the last. */
+/** A manager filled with rows of w1, and the version of the last row. */
 function holding(rows: number): Space {
   const space = manager()
   for (let from = 0; from < rows; from += 1_000) {
@@ -112,14 +112,14 @@ function holding(rows: number): Space {
   return space
 }
 
-/** The next version of w1, whose tombstones before it are forgotten. */
+/** The next version of w1, with all earlier tombstones purged. */
 function forgetting(version: number, rows: readonly Row[]): GossipMessage {
   const [from, gc] = [version - 1, version - 1]
   const delta: Delta = { owner: 'w1', epoch: 1, from, to: version, gc, max: version, reset: false, rows }
   return { type: 'deltas', scope: 's', deltas: [delta], push: true }
 }
 
-/** Small messages of w1 that may have a manager walk through all rows of it, each of its kind; `next` counts up with every message. */
+/** Each kind of small message from w1 that might make a manager scan all its rows. `next` increases with every message. */
 const smallMessages: Readonly<Record<string, (max: number, next: number) => GossipMessage>> = {
   'forgets one tombstone after another': (max, next) =>
     forgetting(max + next, [{ table: 'l', key: 'gone', version: max + next, value: undefined }]),
@@ -136,7 +136,7 @@ for (const [kind, messageOf] of Object.entries(smallMessages)) {
       const space = holding(rows)
       let next = 0
       const say = (): void => void space.receive('w1', messageOf(rows, ++next))
-      say() // what was there is moved, once
+      say() // the existing rows are moved only once
       return leastMs(20, () => {
         for (let message = 0; message < 20; message++) say()
       })
@@ -309,7 +309,7 @@ t.test(
   },
 )
 
-/** A manager that is told of so many owners at once, which are all removed then. */
+/** A manager that receives many owners at once, all of which are then removed. */
 function afterRemovals(count: number, self = 'm1'): Space {
   const space = new Space({
     scope: 's',
@@ -335,7 +335,7 @@ t.test('a manager that starts where thousands of nodes were removed compares its
   )
 })
 
-/** Ten seconds of m1 and m2, each with the other alone. */
+/** Runs m1 and m2 for ten seconds as each other's only partner. */
 function converse(m1: Space, m2: Space): void {
   m1.partners(['m2'])
   m2.partners(['m1'])
@@ -448,7 +448,7 @@ t.test('to one that has more and forgot less, nothing is said that cannot be rea
   t.match(answers, [{ type: 'digest', owners: [{ owner: 'w1', max: 3 }] }], 'it asks for what it lacks')
 })
 
-/** A well-formed message of any kind, its numbers at their edges. */
+/** A well-formed message of any type, with boundary values for its numbers. */
 function wild(random: Random): GossipMessage {
   const number = (): number =>
     pick(random, [0, 1, 2, 3, 5, 100, 2 ** 32, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) as number
@@ -500,7 +500,7 @@ t.test(
       try {
         readable = decodeGossip(encodeGossip(message))
       } catch {
-        continue // its parts do not fit together: refused before anybody acts on it
+        continue // the decoder rejects inconsistent messages
       }
       for (const { message: answer } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
         decodeGossip(encodeGossip(answer))
@@ -518,11 +518,11 @@ t.test(
   },
 )
 
-/** The longest there is. */
+/** The maximum length. */
 const scope = 's'.repeat(256)
 const edges = [0, 1, 2, 255, 2 ** 16, 2 ** 32, 2 ** 48, 2 ** 51, 2 ** 52, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]
 
-/** A message as large as it may be, its lists at their limits: some name one owner many times, some thousands of owners, some in long names. */
+/** A message of maximum size. Its lists repeat one owner, name thousands of owners, or use long names. */
 function huge(random: Random, from: string): GossipMessage {
   const number = (): number => pick(random, edges) as number
   const nameLength = pick(random, [1, 12, 12, 256]) as number
@@ -559,7 +559,7 @@ function huge(random: Random, from: string): GossipMessage {
       rows,
     }
   })
-  // As many as fit: what is in them is what this is about.
+  // Use as many entries as fit, because the test is about their content.
   while (deltas.length > 0 && encodeGossip({ type: 'deltas', scope, deltas, push: true }).length > 60_000)
     deltas.splice(0, Math.ceil(deltas.length / 8))
   return { type: 'deltas', scope, deltas, push: random() < 0.5, ...(random() < 0.5 && { more: range }) }

@@ -1,4 +1,4 @@
-/** Two processes compare what they hold: what passes between them when it is the same, and when it is not. */
+/** The messages that two processes exchange in a comparison, with equal and with different rows. */
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -20,7 +20,7 @@ function side(id: string, part: Part = 'holder'): Side {
   return { id, holdings, comparison: new Comparison({ scope: 's', holdings, rights, random: seededRandom(1) }) }
 }
 
-/** Takes so many rows of an owner as if it had told them. */
+/** Adds rows as if their owner had sent them. */
 function hear({ holdings }: Side, owner: string, rows: number, epoch = 1): void {
   const keyspace = holdings.get(owner) ?? holdings.open(owner, 0)
   const { max } = keyspace.summary.epoch === epoch ? keyspace.summary : { max: 0 }
@@ -33,7 +33,7 @@ function hear({ holdings }: Side, owner: string, rows: number, epoch = 1): void 
   keyspace.apply({ owner, epoch, from: max, to: max + rows, gc: 0, max: max + rows, reset: false, rows: told })
 }
 
-/** Every message of a comparison that `a` begins, until nobody has anything to say. Nobody takes what is told. */
+/** All messages of a comparison that `a` starts. Neither side applies the deltas. */
 function compare(a: Side, b: Side): readonly GossipMessage['type'][] {
   const said: GossipMessage['type'][] = []
   let toB: readonly GossipMessage[] = [a.comparison.opening(b.id)]
@@ -59,7 +59,7 @@ function answer({ comparison }: Side, from: string, message: GossipMessage): rea
   }
 }
 
-/** Two sides that hold the same of so many owners. */
+/** Two sides with identical rows. */
 function alike(owners: number): readonly [Side, Side] {
   const both = [side('a'), side('b')] as const
   for (const each of both) {
@@ -130,7 +130,7 @@ t.test('fingerprints are equal exactly where the same is held, in whatever order
     const holder = side('x')
     for (const { owner, rows, epoch } of words) {
       hear(holder, `o${owner}`, rows, epoch)
-      holder.holdings.fingerprint() // what it kept of this one must not outlive the next word
+      holder.holdings.fingerprint() // fills the hash cache, which the next update must invalidate
     }
     return holder
   }
@@ -195,7 +195,7 @@ function catchUpMs(owners: number, rowsEach: number): number {
     }
     manager.receive('m2', { type: 'deltas', scope: 's', deltas: [delta], push: false })
   }
-  for (let nowMs = 0; nowMs < 200_000; nowMs += 100) manager.tick(nowMs) // nothing of it is news any more
+  for (let nowMs = 0; nowMs < 200_000; nowMs += 100) manager.tick(nowMs) // let all pushes finish
   manager.readers(['r1'])
   reader.partners(['m1'])
   let nowMs = 200_000

@@ -6,7 +6,7 @@ import { GossipNet } from './gossip-net.js'
 interface Truth {
   readonly rows: Map<string, string>
   epoch: number
-  /** Numbers it takes when it has lost count: no number is ever used twice. */
+  /** Epochs for a node that lost its counter. No epoch is used twice. */
   lostEpoch: number
   up: boolean
 }
@@ -80,7 +80,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
         for (const { space } of net.nodes.values()) space.standing(idOf(step.node), 'alive', net.nowMs)
         break
       case 'forget-epoch':
-        // Its disk is lost with the number of its starts, or its clock is set back: it comes back with a smaller number.
+        // The node restarts with a lower epoch, as after a lost disk or a clock that was set back.
         if (truth[step.node]?.up !== true) break
         net.stop(idOf(step.node))
         start(step.node, 'lost-count')
@@ -118,7 +118,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
   return undefined
 }
 
-/** Found by chance once: news passed on after its tombstone was forgotten hid the deletion for ever. */
+/** A regression from a random run: an update relayed after its tombstone was purged hid the deletion forever. */
 const tombstoneForgottenBeforeItWasHeard: Step[] = [
   { act: 'write', node: 0, key: 7, value: 0 },
   { act: 'run', ms: 100 },

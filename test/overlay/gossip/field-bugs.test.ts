@@ -16,7 +16,7 @@ function netOf(count: number, seed = 1): GossipNet {
   return net
 }
 
-/** Virtual milliseconds until it holds, in steps of 100. */
+/** Virtual milliseconds until the condition holds, in steps of 100. */
 function until(net: GossipNet, limitMs: number, holds: () => boolean): number {
   const fromMs = net.nowMs
   while (!holds()) {
@@ -84,7 +84,7 @@ t.test('a deletion and a new creation that arrive together are told as one chang
 t.test('a row keeps its owner however often it is passed on (libnetwork#1944)', async (t) => {
   const net = new GossipNet(5)
   for (let number = 0; number < 8; number++) net.start(idOf(number))
-  // A chain: each hears only its neighbours.
+  // A chain: each node talks only to its neighbours.
   for (let number = 0; number < 8; number++)
     net.node(idOf(number)).space.partners([idOf(number - 1), idOf(number + 1)].filter((id) => net.nodes.has(id)))
   net.write(idOf(0), 'k', 'v')
@@ -120,7 +120,7 @@ t.test(
     space.write('table', 'own', Buffer.from('x'))
     const told = new Set<string>()
     for (let flush = 1; flush <= 60; flush++) {
-      // Between two comparisons: what goes is what is new.
+      // Between two comparisons only updates are sent.
       const deltas = space.tick(flush).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
       if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'before twenty that were there earlier')
       const bytes = deltas.flatMap(({ rows }) => rows).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
@@ -237,7 +237,7 @@ t.test('a failed owner’s rows are forgotten after a day, and come back with it
 t.test('with more owners than one digest holds, comparing equals costs little and differences are found', async (t) => {
   const count = ownersPerDigest + 300
   const pair = new GossipNet(11)
-  // One process holds many owners' rows: they are told to it by short-lived nodes.
+  // One process receives the rows of many short-lived owners.
   pair.start('holder-a')
   pair.start('holder-b')
   for (let number = 0; number < count; number++) {

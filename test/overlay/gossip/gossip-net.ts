@@ -1,4 +1,4 @@
-/** Many spaces of one scope and the network between them, in virtual time; every message goes through its bytes. */
+/** Many spaces of one scope and the network between them, in virtual time; every message is encoded and decoded. */
 import { type Random, seededRandom } from '../../../lib/base/random.js'
 import { decodeGossip, encodeGossip, type GossipMessage } from '../../../lib/overlay/gossip/messages.js'
 import { type Send, Space, type SpaceTiming } from '../../../lib/overlay/gossip/space.js'
@@ -7,7 +7,7 @@ export interface NetNode {
   readonly id: string
   readonly space: Space
   readonly epoch: number
-  /** What the changes told so far amount to. */
+  /** The state rebuilt from the changes reported so far. */
   readonly watched: Map<string, string>
 }
 
@@ -23,7 +23,7 @@ export class GossipNet {
   messages = 0
   bytes = 0
   nowMs = 0
-  /** Messages this answers true for are lost. */
+  /** Returns true for messages to drop. */
   loses: (from: string, to: string, message: GossipMessage) => boolean = () => false
 
   constructor(seed: number, timing: Partial<SpaceTiming> = {}) {
@@ -68,7 +68,7 @@ export class GossipNet {
     this.#watch(this.node(id))
   }
 
-  /** Nodes of different sides do not hear each other. */
+  /** Nodes on different sides cannot reach each other. */
   split(sides: ReadonlyMap<string, number>): void {
     this.#side.clear()
     for (const [id, side] of sides) this.#side.set(id, side)
@@ -134,7 +134,7 @@ export class GossipNet {
     }
   }
 
-  /** What the watchers of a node were told, as `shown` writes it. */
+  /** The state that a node's watchers saw, in the format of `shown`. */
   told(id: string): string {
     const rows = [...this.node(id).watched].map(([name, value]) => `${name}=${value}`)
     return rows.sort().join(' ')

@@ -111,7 +111,7 @@ t.test('a worker that speaks of another’s rows is not heard, and none are told
   honest.partners('managers', ['m1'])
   load(honest).set('cpu', 1)
   w.clock.advance(500)
-  // A worker whose program was changed: it holds and tells like a manager.
+  // A modified worker that stores and relays rows like a manager.
   const liar = w.add('w2', 'holder')
   liar.partners('managers', ['m1'])
   liar.receive('x', encodeGossip(forged('w1', 99)))
@@ -218,7 +218,7 @@ t.test(
   },
 )
 
-/** Three managers and so many workers, each linked to two of them, after all have told what they have. */
+/** Three managers plus workers that are each linked to two managers, after gossip has converged. */
 function settled(workersTotal: number): World {
   const w = world()
   const managers = ['m1', 'm2', 'm3']

@@ -1,11 +1,11 @@
-/** Networks of a thousand owners and more: what comparisons cost there, and how late is heard what no push brought. Times are virtual. */
+/** The cost of comparisons and the time to repair a lost push, with a thousand owners or more. Times are virtual. */
 import t from 'tap'
 import { Links } from './links.js'
 
 const ownersOf = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, number) => `node${number}`.padEnd(12, 'x'))
 
-/** A manager and a reader that is linked to it alone, who have long known so many owners. */
+/** A manager and a reader linked only to it, both in a steady state with the same owners. */
 function settled(count: number): { readonly w: Links; readonly owners: readonly string[] } {
   const w = new Links()
   w.add('m1', 'holder')

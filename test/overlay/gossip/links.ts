@@ -1,4 +1,7 @@
-/** Processes that gossip in one scope over links of 100 Mbit/s and 50 ms, in virtual time. Most owners of rows are no processes: a manager is told what they write. */
+/**
+ * Processes that gossip in one scope over links of 100 Mbit/s and 50 ms, in virtual time. Most owners have no process: their
+ * writes are injected into a manager.
+ */
 import { seededRandom } from '../../../lib/base/random.js'
 import { Gossip, type Table } from '../../../lib/overlay/gossip/index.js'
 import type { Delta } from '../../../lib/overlay/gossip/keyspace.js'
@@ -45,7 +48,7 @@ export class Links {
     return gossip
   }
 
-  /** These are linked from now on, and with nobody else. */
+  /** Links these nodes, replacing their previous links. */
   link(
     self: string,
     { partners = [], readers = [] }: { readonly partners?: readonly string[]; readonly readers?: readonly string[] },
@@ -54,7 +57,7 @@ export class Links {
     this.#nodes.get(self)?.readers(scope, readers)
   }
 
-  /** Each of these owners writes so many rows anew, and a manager hears it. */
+  /** Each of these owners rewrites its rows, and a manager receives them. */
   write(owners: readonly string[], manager: string, rows = 1): void {
     const deltas = owners.map((owner): Delta => {
       const from = this.#versions.get(owner) ?? 0
@@ -72,7 +75,7 @@ export class Links {
       this.#nodes.get(manager)?.receive('m0', encodeGossip(message))
   }
 
-  /** Virtual milliseconds until it holds. */
+  /** Virtual milliseconds until the condition holds. */
   until(holds: () => boolean): number {
     const fromMs = this.clock.now()
     while (!holds()) {
@@ -82,7 +85,7 @@ export class Links {
     return this.clock.now() - fromMs
   }
 
-  /** Whether a node has the last of what each of these wrote. */
+  /** Whether a node has the latest write of each of these owners. */
   knows(node: string, owners: readonly string[]): boolean {
     const rows = this.table(node)
     return owners.every((owner) => Number(rows.get(owner, 'service0000a.0')) === this.#versions.get(owner))

@@ -1,4 +1,4 @@
-/** What a manager tells the readers of a network, and other managers, of one worker that writes on and on. Times are virtual. */
+/** What a manager pushes to readers and other managers while one worker writes constantly. Times are virtual. */
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { Row } from '../../../lib/overlay/gossip/keyspace.js'
@@ -7,7 +7,7 @@ import { Space } from '../../../lib/overlay/gossip/space.js'
 
 const flushMs = 100
 
-/** The worker w1 writes, m1 hears it and tells m2 and the reader r1, who compares itself as seldom as one of a thousand owners. */
+/** Worker w1 writes, and m1 relays to m2 and reader r1. The reader compares as rarely as it would with a thousand owners. */
 function relay() {
   const random = seededRandom(7)
   const space = (self: string, part: 'holder' | 'reader'): Space =>
@@ -34,7 +34,7 @@ function relay() {
   return {
     writer: spaces.get('w1') as Space,
     reader: spaces.get('r1') as Space,
-    /** Everything that goes over links in so many flushes, before each of which `write` is called. */
+    /** All messages sent during the given flushes. Calls `write` before each flush. */
     run(flushes: number, write: (flush: number) => void = () => undefined) {
       said.length = 0
       for (let flush = 0; flush < flushes; flush++) {
@@ -50,7 +50,7 @@ function relay() {
         }
       }
     },
-    /** Rows of w1 that m1 told unasked, each as often as it was told. */
+    /** The rows of w1 that m1 pushed, including repeats. */
     pushedTo: (node: string): readonly Row[] =>
       said.flatMap(({ from, to, message }) =>
         from === 'm1' && to === node && message.type === 'deltas' && message.push

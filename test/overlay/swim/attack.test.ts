@@ -1,6 +1,6 @@
 /**
- * What a member with a key that was stolen may say of others, and what comes of it: never the end of a process, never memory without
- * end, and nothing that honest members do not get over. Packets go through their bytes.
+ * Packets from a member with a stolen key must never crash a process, exhaust memory or do lasting damage. All packets are
+ * encoded and decoded.
  */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
@@ -30,7 +30,7 @@ function packet(to: NodeId, message: SwimMessage, records: readonly MemberRecord
   return { to, from: thief, epoch: 1, incarnation: 1, message, records }
 }
 
-/** A member that knows the thief; what it sends goes through its bytes. */
+/** A member that knows the thief. Its outgoing packets are encoded too. */
 function target() {
   const core = new SwimCore({
     id: victim,
@@ -201,7 +201,7 @@ t.test('pings that show nothing but that they differ are not answered with old n
   one.receive(2, { type: 'gossip' }, [{ ...alive(7), incarnation: 2 }])
   one.pass(5_000)
   t.ok(told() > 0, 'who may have missed the last news is told')
-  // Nobody answers, so there is more news for a while.
+  // No member answers, so updates continue for a while.
   one.pass(900_000)
   t.equal(told(), 0)
 })
@@ -255,7 +255,7 @@ t.test('a liar with the testimony of others kills nobody for long: all are alive
   )
 })
 
-/** A well-formed packet of any kind, its numbers at their edges. */
+/** A well-formed packet of any type, with boundary values for its numbers. */
 function wild(random: Random): Packet {
   const number = (): number => pick(random, [0, 1, 2, 3, 7, 100, 0xffff, 2 ** 31, numberMax - 1, numberMax]) as number
   const id = (): NodeId => idOf(below(random, 12))

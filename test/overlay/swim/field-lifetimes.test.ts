@@ -1,6 +1,4 @@
-/**
- * What went wrong in other people's clusters when members came, left, came back or were removed, each as a group in the simulator. Numbers are those of the trackers where it was reported.
- */
+/** Simulations of other projects' bugs with members that join, leave, return or are removed. Numbers refer to their trackers. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -150,7 +148,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
         untold.every((index) => sim.core(index).member(gone)?.state === 'alive'),
         `seed ${seed}: those who were not told still hold it alive, and say so`,
       )
-      // It starts anew, which is news of a kind that otherwise overrules all that was said before.
+      // The member restarts. A new epoch normally overrides all earlier records.
       sim.restart(3)
       runWatched(30_000, told)
       t.ok(
@@ -177,7 +175,7 @@ t.test('a member that was removed for good is refused, whatever it and others sa
       rest.every((index) => sim.core(index).hereCount === 7 && sim.core(index).digest === sim.core(rest[0] as number).digest),
       `seed ${seed}: the rest know the same`,
     )
-    // Whoever makes a link is asked what it knows; that no link is made with it is for those who make them.
+    // SWIM syncs with any peer that links. Refusing the link is the transport's job.
     answers.delete('sync')
     t.strictSame([...answers], [], `seed ${seed}: and none of them answers it`)
   }
@@ -262,7 +260,7 @@ t.test(
   },
 )
 
-/** The last `hidden` of them refuse every dial and hear no datagram; what all said of each other in the first minute and a half. */
+/** The last `hidden` members refuse every dial and receive no datagrams. Records all events of the first 90 seconds. */
 function formBehindNat(members: number, hidden: number, seed: number): { sim: OverlaySim; seen: ReturnType<typeof newsOf> } {
   const sim = new OverlaySim({ members, seed, begin: 'cold' })
   for (let index = members - hidden; index < members; index++) {

@@ -1,6 +1,4 @@
-/**
- * Who was taken for dead in other people's clusters, and who was not, each as a group in the simulator. Numbers are those of the trackers where it was reported.
- */
+/** Simulations of other projects' false and missed failure detections. Numbers refer to their trackers. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -202,7 +200,7 @@ t.test(
     core.start(0)
     const sent = (effects: readonly Effect[]): Packet['message'][] =>
       effects.flatMap((effect) => (effect.type === 'send' ? [effect.packet.message] : []))
-    // Nobody ever answers. Up to its first ping it is on time, then it stands still for far longer than a probe lasts.
+    // No peer answers. The member runs on time until its first ping, then stalls for far longer than a probe lasts.
     while (!sent(core.tick(core.wakeAtMs)).some(({ type }) => type === 'ping'));
     core.tick(core.wakeAtMs + 20_000)
     let asked: Packet['message'][] = []

@@ -1,4 +1,4 @@
-/** The dead and the left: remembered for a while against late rumours, then forgotten by all. */
+/** Dead and left members are remembered for a while to block late rumours, and then forgotten by all members. */
 import t from 'tap'
 import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../../lib/sim/overlay/index.js'
@@ -7,7 +7,7 @@ import { alive, Lonely, nodeId, of } from './lonely.js'
 t.test('who forgets somebody gone is not given it back by those who still remember, whenever each was started', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 21, swim: { tombstoneMs: 40_000 } })
   const others = [0, 1, 2, 3, 4]
-  // Each looks through what it keeps in a rhythm of its own.
+  // Each member prunes on its own schedule.
   for (const index of others) {
     sim.run(5_000)
     sim.restart(index)
@@ -23,7 +23,7 @@ t.test('who forgets somebody gone is not given it back by those who still rememb
     sim.runUntil(() => others.filter(knows).length === 2, 40_000),
     'forgotten by one after the other',
   )
-  // News of somebody else makes them compare what they hold.
+  // An update about another member makes them compare tables.
   sim.command(0, (core, nowMs) => core.update(nowMs, { meta: new Uint8Array([1]) }))
   t.ok(
     sim.runUntil(() => !others.some(knows), 35_000),

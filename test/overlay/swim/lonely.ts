@@ -21,23 +21,23 @@ export function alive(number: number): MemberRecord {
   return { id: nodeId(number), epoch: 1, incarnation: 1, state: 'alive', profileVersion: 1, profile, accusations: [] }
 }
 
-/** The word that a member is suspected, by these. */
+/** A suspect record with the given accusers. */
 export function suspect(number: number, saw: Accusation['saw'], ...by: readonly number[]): MemberRecord {
   const accusations = by.map((accuser) => ({ by: nodeId(accuser), saw }))
   return { ...alive(number), state: 'suspect', accusations, profile: undefined }
 }
 
-/** Member 1 of `size` that all know each other, with nobody else running: whatever it hears is the test's. */
+/** Member 1 of a group of `size`. No other member runs, so the test supplies all input. */
 export class Lonely {
   readonly core: SwimCore
   nowMs = 0
-  /** Asked to try to connect, and not answered yet. */
+  /** Test connections that the core requested and that have no result yet. */
   readonly triages: NodeId[] = []
-  /** Addresses at which it holds links to its neighbours, as last told. */
+  /** The neighbours' addresses, as last announced. */
   neighbours: (string | undefined)[] = []
   #sent: Packet[] = []
 
-  /** `gone`: those it remembers as dead or left. */
+  /** `gone` lists the members remembered as dead or left. */
   constructor(size: number, swim = resolveSwimOptions(), gone: readonly MemberRecord[] = []) {
     const known = new Map([...Array.from({ length: size }, (_, at) => alive(at + 1)), ...gone].map((each) => [each.id, each]))
     const roster = new Roster([...known.values()])
@@ -56,7 +56,7 @@ export class Lonely {
     return this.#sent.splice(0)
   }
 
-  /** Stands still: the next timer runs so much too late. */
+  /** Simulates a stall, so that the next timer fires late. */
   stall(lateMs: number): Packet[] {
     this.nowMs = Math.max(this.nowMs, this.core.wakeAtMs) + lateMs
     this.#take(this.core.tick(this.nowMs))
@@ -69,7 +69,7 @@ export class Lonely {
     return this.#sent.splice(0)
   }
 
-  /** Asks that member where their tables differ: from then on it may tell. */
+  /** Sends that member a sync request, so that its briefs are accepted afterwards. */
   ask(number: number): Packet[] {
     this.#take(this.core.join(this.nowMs, [nodeId(number)]))
     return this.#sent.splice(0)

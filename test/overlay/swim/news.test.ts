@@ -1,4 +1,4 @@
-/** How news goes round: in one wave, whatever else is going round, with a bound, and once more to whom it missed. */
+/** How updates spread: in one wave despite other rumours, at a bounded rate, and again to members that missed them. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -39,7 +39,7 @@ function packet(from: number, message: SwimMessage, records: readonly MemberReco
   return { to: nodeId(1), from: nodeId(from), epoch: 1, incarnation: 1, message, records }
 }
 
-/** Lets its timers run until `untilMs`, and everybody who is not dead answers its pings; returns what it did, each with its time. */
+/** Runs the timers until `untilMs`, with all members except the dead answering pings. Returns the effects with their times. */
 function elapse(core: SwimCore, untilMs: number): { readonly atMs: number; readonly effect: Effect }[] {
   const done: { atMs: number; effect: Effect }[] = []
   while (core.wakeAtMs <= untilMs) {
@@ -75,7 +75,7 @@ t.test('while no packet is lost the first wave reaches everyone: no seed takes m
 })
 
 t.test('news does not wait for the round of the news before it', async (t) => {
-  // Its death has just gone round when the process is there again.
+  // The process returns just after the rumour of its death has spread.
   const took = seeds.map((seed) => restartOne({ members: 100, seed }) ?? Number.POSITIVE_INFINITY)
   t.ok(Math.max(...took) <= 100, `taken by all after ${took.join(', ')} ms`)
 })
@@ -94,7 +94,7 @@ t.test('a member that has news two hundred times a second does not make packets 
   t.ok(took !== undefined, 'all know the last of it')
 })
 
-/** Members come in one after the other, each through one of the first `hosts`, which they dial until they are let in. */
+/** Members join one by one. Each dials one of the first `hosts` members until it is admitted. */
 function gather(sim: OverlaySim, count: number, { hosts = 3, everyMs = 100 } = {}): void {
   const comeIn = (index: number, host: number): void => {
     if (sim.core(index).record(sim.idOf(host)) !== undefined) return

@@ -1,4 +1,4 @@
-/** Groups in which datagrams stop passing, or never did. Each was found by random stories of faults, and made as small as it gets. */
+/** Groups with blocked datagrams. Each case was found by random fault injection and then minimised. */
 import t from 'tap'
 import { OverlaySim } from '../../../lib/sim/overlay/index.js'
 import { newsOf } from './watching.js'

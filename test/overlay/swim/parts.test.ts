@@ -370,7 +370,7 @@ t.test(
       while (core.wakeAtMs <= endMs) take(core.wakeAtMs, core.tick(core.wakeAtMs))
     }
     take(0, core.start(0))
-    // Ids fall, so that each arrival comes between us and the neighbours of before.
+    // Ids descend, so that each new member lands between us and our previous neighbours.
     for (let index = 0; index < 20; index++) {
       runTo(index * 300)
       arrive(index * 300, 100 - index)

@@ -1,4 +1,4 @@
-/** Rules of the core that a group as a whole hides: without any one of them most groups do nearly as well. */
+/** Rules of the core that group tests cannot check, because most groups do nearly as well without any one rule. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { type MemberRecord, type Profile, packetBytes, roundTripMs } from '../../../lib/overlay/swim/index.js'
@@ -156,7 +156,7 @@ t.test('a death that comes with much else that is old is believed from its witne
   t.ok(isAsked(unproven.receive(8, { type: 'share' }, [dead(8), ...much])), 'one witness: it is asked itself')
   t.equal(unproven.stateOf(20), 'alive')
 
-  // After a partition the word of the other side on ours looks just like it.
+  // After a partition, the other side's verdicts on our members look the same.
   const reunited = new Lonely(40)
   reunited.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
   reunited.receive(8, { type: 'gossip' }, [refuted(30)])
@@ -193,7 +193,7 @@ t.test(
       }
       t.equal(told.size, size, `${asked} asked for`)
 
-      // Whoever hears it fetches what it lacks, and gives what is missing there: nothing here, but itself.
+      // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
       const newcomer = new Lonely(1)
       const [wanted, given] = [new Set<NodeId>(), new Set<NodeId>()]
       newcomer.receive(2, { type: 'gossip' }, [alive(2)])
@@ -252,7 +252,7 @@ t.test('anti-entropy: who learns a little all the time asks all the same, for wh
 })
 
 t.test('rumours are not told to those who perhaps hear nothing any more, unless there is nobody else', async (t) => {
-  const others = [4, 5, 6] // the next that it watches
+  const others = [4, 5, 6] // the successors that it observes
   const one = new Lonely(40)
   one.receive(
     2,
@@ -280,7 +280,7 @@ t.test('a neighbour that starts again at another address before anybody missed i
   }
   one.receive(2, { type: 'gossip' }, [moved(3, 'elsewhere:1')])
   t.same(one.neighbours, ['h2:1', 'elsewhere:1', 'h4:1'])
-  // In short first, what it says of itself later: until then the old address stands.
+  // The record arrives before the profile. The old address stays in use until then.
   one.receive(2, { type: 'gossip' }, [{ ...alive(4), epoch: 2, profile: undefined }])
   t.same(one.neighbours, ['h2:1', 'elsewhere:1', 'h4:1'])
   one.receive(2, { type: 'share' }, [moved(4, 'there:1')])

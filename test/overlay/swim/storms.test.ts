@@ -1,4 +1,4 @@
-/** Much at once: news, the same news again, questions, and members that do not answer. */
+/** Bursts of updates, duplicates, requests and unresponsive members. */
 import t from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -36,7 +36,7 @@ t.test(
     one.pass(60_000)
     const givenUpSince = 20 - 1 - one.core.hereCount // member 5 left
     t.ok(one.core.load.rumours <= givenUpSince, 'none of them waits any more')
-    // Nobody ever answers it.
+    // No peer ever answers this member.
     one.pass(300_000)
     t.equal(one.core.hereCount, 1)
     t.equal(one.core.load.rumours, 0, 'with nobody to tell nothing waits')

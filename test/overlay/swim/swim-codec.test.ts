@@ -13,7 +13,7 @@ const u32 = fc.integer({ min: 0, max: 0xffff_ffff })
 const from1 = fc.integer({ min: 1, max: 0xffff_ffff })
 const float = fc.float({ noNaN: true, noDefaultInfinity: true, min: 0 })
 const near = fc.float({ noNaN: true, min: 0, max: coordinateMaxMs })
-/** Objects like any other: fast-check also makes some without a prototype. */
+/** Use ordinary objects, because fast-check also generates objects without a prototype. */
 const shape: typeof fc.record = ((fields: object) => fc.record(fields, { noNullPrototype: true })) as never
 const saw = fc.constantFrom('silent', 'accepting', 'refused')
 const profile = shape({

@@ -28,7 +28,7 @@ interface Running {
   readonly node: NodeId
 }
 
-/** Members of one group: real links over TLS, and datagrams if wished. */
+/** Members of one group: real links over TLS, and optionally datagrams. */
 class Members {
   readonly all: Running[] = []
   readonly #t: Test
@@ -73,7 +73,7 @@ class Members {
     await this.until(() => this.all.every(({ runner }) => runner.core.hereCount === count))
   }
 
-  /** Resolves when the claim holds, looking at each piece of news. */
+  /** Resolves when the condition holds, checking after each event. */
   async until(claim: () => boolean): Promise<void> {
     if (claim()) return
     await new Promise<void>((resolve) => {

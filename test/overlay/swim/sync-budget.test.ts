@@ -9,7 +9,7 @@ function idOf(number: number): NodeId {
   return number.toString(36).padStart(12, '0') as NodeId
 }
 
-/** Asks, and is given the answer if there is one; returns whether. */
+/** Makes a request and charges the reply if it is allowed. Returns whether it was allowed. */
 function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number): boolean {
   const may = budget.mayAnswer(asker, nowMs)
   if (may) budget.spend(asker, sizeBytes)
@@ -31,7 +31,7 @@ t.test('whoever asks now and then waits a second and for one answer to each of t
       let sinceMs: number | undefined
       for (let nowMs = 0; nowMs < 10_000; nowMs += 2) {
         for (let at = 1; at <= greedy; at++) ask(budget, idOf(at), nowMs, greedyBytes)
-        // It comes when the others have long been at it.
+        // This requester arrives long after the others started.
         if (nowMs < 3_000 || nowMs % everyMs > 1) continue
         if (ask(budget, idOf(0), nowMs, sizeBytes)) sinceMs = undefined
         else sinceMs ??= nowMs

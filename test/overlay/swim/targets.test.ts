@@ -124,7 +124,8 @@ t.test('T5: a fifth of all machines at once', async (t) => {
 t.test(
   'T5: of a fifth that falls silent at once none is found late, also where those who would watch it are gone too',
   async (t) => {
-    // Without a look at relays that say nothing these took 15.2 and 14.1 s: chance came to the last of a row of the dead after 11 s.
+    // Without probing silent relays these cases took 15.2 and 14.1 s. Random probes reached the last of the adjacent dead after
+    // 11 s.
     for (const seed of [6, 9]) {
       const { allMs } = detectDeath({ members: 100, seed }, 'machine', 0.2)
       t.ok((allMs ?? Number.POSITIVE_INFINITY) <= 11_000, `seed ${seed}: all known after ${allMs} ms`)
@@ -180,7 +181,7 @@ t.test(
 )
 
 t.test('T13: a member wakes and reads as seldom among a thousand as among a hundred', async (t) => {
-  /** How often the cores of all members were called, for one member and second. */
+  /** Calls into the core per member and second. */
   const workOf = (members: number): { readonly wakes: number; readonly reads: number } => {
     const [sim, lastingMs] = [new OverlaySim({ members, seed: 4 }), 10_000]
     sim.run(3000)

@@ -1,7 +1,7 @@
 import type { SwimEvent } from '../../../lib/overlay/swim/index.js'
 import type { OverlaySim } from '../../../lib/sim/overlay/index.js'
 
-/** What everyone says of everyone while `run` runs. */
+/** The events that all members emit during `run`. */
 export function newsOf(sim: OverlaySim, run: () => void): { type: SwimEvent['type']; observer: number; subject: number }[] {
   const news: { type: SwimEvent['type']; observer: number; subject: number }[] = []
   sim.watch(({ event, observer, subject }) => news.push({ type: event.type, observer, subject }))

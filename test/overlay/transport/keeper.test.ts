@@ -11,7 +11,7 @@ function world(error: () => SkeinError | undefined, random = () => 1) {
   const clock = new ManualClock()
   const dials: { readonly atMs: number; readonly address: string }[] = []
   const state = { up: false }
-  // With chance at its upper end pauses are 100, 200, 400, … up to 1,000 ms.
+  // With maximum jitter the pauses are 100, 200, 400, … up to 1,000 ms.
   const options = resolveLinkOptions({ clock, random, redial: { firstMs: 100, maxMs: 1000 } })
   const keeper: Keeper = new Keeper('a:1', {
     options,

@@ -30,7 +30,7 @@ t.test('without a fault it is the network it stands on', async (t) => {
   })
 })
 
-/** What one end heard. */
+/** What one end received. */
 class Ear {
   readonly heard: number[] = []
   end: ConnectionEnd | undefined

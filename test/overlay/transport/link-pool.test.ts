@@ -33,10 +33,10 @@ const larger = 'zzzzzzzzzzzz'
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** Issued that long ago. */
+/** The age of the certificate. */
 const issuedAgo = (agoMs: number): Credentials => authority.credentials('manager', larger, { issuedMs: Date.now() - agoMs })
 
-/** A certificate of another cluster, shown by somebody who was told the name to ask for: a token's bearer, say. */
+/** A certificate of another cluster, from a client that knows our server name, for example from a join token. */
 function disguised(): Credentials {
   const { own } = stranger.credentials('manager', larger).state
   return new Credentials({ own, trust: authority.trust }, () => Date.now())
@@ -374,7 +374,7 @@ for (const network of networks()) {
       await up
       serverHost.credentials.demoted = new Set([larger])
       const again = await pool.dial(server.address, { purpose: 'bulk' })
-      // It does not know yet that it is no manager any more.
+      // The node does not know yet that it was demoted.
       again.sendRaft(Uint8Array.of(1))
       again.send('swim', Uint8Array.of(1))
       await again.call('join.renew', null)
@@ -485,7 +485,7 @@ t.test('memory: a server whose clock jumps does not take a dead process for one 
   const up = eventOf(server, 'up')
   await before.dial(server.address)
   await up
-  board.cut('a', 'b') // it dies, and nothing says so
+  board.cut('a', 'b') // the process dies unnoticed
   t.match(await failure(after.dial(server.address)), { code: 'ERR_SKEIN_BUSY' })
   clock.stall(10_000)
   await after.dial(server.address)
@@ -640,7 +640,7 @@ t.test('ws: mutated frames after the handshake end the link or do nothing; the p
     await failure(client.call(larger, 'control.echo', { some: ['value', 1] }, { deadlineMs: 30 }))
     spoil.next = undefined
     const echo = () => client.call(larger, 'control.echo', 'after')
-    // The first may still be caught by the end of the spoilt link.
+    // The first call may still fail as the corrupted link closes.
     t.equal(await echo().catch(echo), 'after')
   }
   t.ok(server.counters.malformed > 20, `${server.counters.malformed} of 100 ended the link`)
@@ -665,7 +665,7 @@ t.test('ws: after stop nothing is left open', async (t) => {
   t.equal(await client.ended, undefined)
 })
 
-/** Somebody who knows the cluster's name, and how WebSocket goes, and no more. */
+/** A client that knows only the cluster's server name and the WebSocket protocol. */
 function rawSocket(address: string): WebSocket {
   const options = { rejectUnauthorized: false, servername: authority.newcomer().serverName }
   return new WebSocket(`wss://${address}`, 'skein.v1', options)
@@ -702,7 +702,7 @@ t.test('a newcomer with a token reaches join verbs and nothing else, and checks 
   t.match(link.identity, { node: larger, role: 'manager', cluster })
   t.match(await failure(link.call('control.echo', null)), { code: 'ERR_SKEIN_FORBIDDEN', message: /join first/ })
   t.match(await failure(link.call('join.join', null)), { code: 'ERR_SKEIN_UNKNOWN_METHOD' }, 'that one it may')
-  // Somebody in the middle, who has the name from the wire and a certificate of its own making.
+  // A man in the middle, with the server name from the wire and a self-made certificate.
   const impostor = new Credentials({ own: stranger.credentials('manager', larger).state.own, trust: authority.trust }, Date.now)
   const trap = await pools.listen('trap', makeHost({ node: larger, credentials: impostor }))
   const said = await failure(newcomer.dial(trap.address))

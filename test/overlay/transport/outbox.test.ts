@@ -5,7 +5,7 @@ import { channels, readFrame } from '../../../lib/wire/index.js'
 
 const MiB = 1024 * 1024
 
-/** A connection that keeps what it is given until told that it has left. */
+/** A connection that buffers all data until the test drains it. */
 function stuck() {
   const sent: string[] = []
   const connection = {
@@ -31,7 +31,7 @@ function stuck() {
     },
     overrun: () => overruns++,
   })
-  /** The connection sends what it holds, and after so long the other end has read it. */
+  /** Drains the connection. The other end reads the data after the given delay. */
   const drain = (afterMs = 1): void => {
     connection.bufferedBytes = 0
     nowMs += afterMs

@@ -3,7 +3,7 @@ import { Pace } from '../../../lib/overlay/transport/pace.js'
 
 const frameBytes = 16 * 1024
 
-/** Sends `frames` over a line of so many bytes a second, whose socket would take all of them at once. */
+/** Sends `frames` over a line of limited bandwidth, whose socket could buffer all of them at once. */
 function transfer(bytesPerSecond: number, frames: number, latencyMs = 1, aheadBytes = 0) {
   const pace = new Pace()
   const answers: { readonly mark: number; readonly atMs: number }[] = []

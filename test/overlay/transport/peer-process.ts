@@ -1,4 +1,4 @@
-/** A process that takes links, tells its address, and lives until it is killed. */
+/** A process that accepts links, reports its address and runs until it is killed. */
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { systemClock, systemRandom } from '../../../lib/peer/machine/system-world.js'
 import { Credentials, parseKeyString } from '../../../lib/security/index.js'

@@ -455,7 +455,7 @@ for (const network of networks()) {
 
     t.test('calls in flight are bounded', async (t) => {
       const handlers: Readonly<Record<string, RpcHandler>> = { 'control.wait': (_params, { signal }) => forever(signal) }
-      // Of a worker; between managers, who pass on what others ask, it is sixteen times as many.
+      // This is a worker's limit. Managers relay calls for others, and get sixteen times as many.
       const { link, client } = await connect(t, network, handlers, { role: 'worker' })
       const waiting = Array.from({ length: 1024 }, () => failure(link.call('control.wait', null)))
       t.match(await failure(link.call('control.wait', null)), { code: 'ERR_SKEIN_BUSY' })

@@ -7,7 +7,7 @@ import { eventOf, makeHost, type Network, networks, Pools, until } from './suppo
 const network = networks().find(({ name }) => name === 'ws') as Network
 const [smaller, larger] = ['000000000aaa', 'zzzzzzzzzzzz']
 
-/** Connections through here can be made to pass nothing on; later ones pass. */
+/** A proxy that can freeze its current connections. Later connections work normally. */
 async function freezable(t: Test, target: string): Promise<{ readonly address: string; freeze(): () => void; count(): number }> {
   const sockets: Socket[] = []
   let count = 0
@@ -43,7 +43,7 @@ async function freezable(t: Test, target: string): Promise<{ readonly address: s
   }
 }
 
-/** Two that are linked through one that can freeze, and all that is told of their links since. */
+/** Two pools linked through the freezing proxy, and their link events from then on. */
 async function linked(t: Test, dialler: string, acceptor: string) {
   const pools = new Pools(t, network)
   const handlers = { 'control.ping': async () => 'pong' }

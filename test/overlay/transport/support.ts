@@ -47,7 +47,7 @@ export function makeHost(wishes: HostWishes = {}): TestHost {
     node,
     credentials: wishes.credentials ?? certified(),
     admit,
-    // The verbs of these tests are in no table.
+    // The authorisation table does not list the methods of these tests.
     authorize: (as, verb) => (/^(control|session|raft)\./.test(verb) && as !== 'newcomer' ? 'any' : authorize(as, verb)),
     handlers: new Map(Object.entries(handlers)),
     frames: [],
@@ -131,7 +131,7 @@ export async function failure(work: Promise<unknown>): Promise<unknown> {
   )
 }
 
-/** Resolves when the claim holds, looking again whenever the loop turns. */
+/** Resolves when the condition holds, checking on every turn of the event loop. */
 export async function until(claim: () => boolean): Promise<void> {
   while (!claim()) await new Promise((resolve) => setImmediate(resolve))
 }
