@@ -27,7 +27,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
     t.strictSame(failedSince(start), [])
   })
 
-  await t.test('one that hears nobody, and is heard, takes nobody with it, and is back when it hears again', async (t) => {
+  await t.test('a member that can send but not receive gets no other member declared dead, and recovers', async (t) => {
     const start = group.words.length
     const deaf = group.members[members - 1]?.node
     const accusersOf = (isMeant: (subject: string) => boolean): Set<string> =>
@@ -42,7 +42,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
     t.strictSame([...others], [], 'whatever it said of them')
   })
 
-  await t.test('one that stands still for ten seconds is not dead', async (t) => {
+  await t.test('a member that stalls for ten seconds is not declared dead', async (t) => {
     const start = group.words.length
     await stopInTurn(group, group.members.slice(1, 2), 10_000, 1000)
     await group.untilComplete()

@@ -74,13 +74,13 @@ const relayBytes = 64 * 1024
 /** Bytes relayed per owner and flush, on average. After a burst the owner skips flushes, and only its latest values are sent. */
 const pacedBytes = 4 * 1024
 /** A comparison's rows are relayed only up to this count. More rows mean that this node is catching up. */
-const newsRowsMax = 64
+const relayRowsMax = 64
 /** The size limit for one owner's rows. */
 export const ownerMaxBytes = 16 * 1024 * 1024
 /** The row limit per owner. Even the smallest row takes about 350 bytes of memory. */
 export const ownerMaxRows = 128 * 1024
 /** Nodes remembered for requesting a full comparison before they were readers. Beyond this number the oldest must ask again. */
-const knockedMax = 1_024
+const earlyAskersMax = 1_024
 /** Limit on pending claims, which are owners that only readers hold. Later comparisons find the rest. */
 const claimsMax = 1_024
 
@@ -110,7 +110,7 @@ export class Space {
   #partners: readonly string[] = []
   #readers: ReadonlySet<string> = new Set()
   /** Nodes that requested a full comparison before they were readers. Each gets a comparison when it becomes a reader. */
-  readonly #knocked = new Set<string>()
+  readonly #earlyAskers = new Set<string>()
   /** Nodes to compare with at the next tick. */
   readonly #greeted = new Set<string>()
   /** Owners whose missing rows were requested since the last comparison. */
@@ -151,8 +151,8 @@ export class Space {
 
   /** When `tick` is next due. Lies in the past if there is work now. */
   get wakeAtMs(): number {
-    const hasNews = this.#hot.size > 0 && this.#hasListeners
-    return hasNews || this.#stirred || this.#greeted.size > 0 || this.#owed.length > 0 ? Number.NEGATIVE_INFINITY : this.#dueMs
+    const hasUpdates = this.#hot.size > 0 && this.#hasListeners
+    return hasUpdates || this.#stirred || this.#greeted.size > 0 || this.#owed.length > 0 ? Number.NEGATIVE_INFINITY : this.#dueMs
   }
 
   /** Owners whose rows are shown. */
@@ -223,7 +223,7 @@ export class Space {
 
   /** Sets the readers to which this holder pushes. A new reader that requested a comparison too early gets it now. */
   readers(nodes: readonly string[]): void {
-    for (const node of nodes) if (!this.#readers.has(node) && this.#knocked.delete(node)) this.#greeted.add(node)
+    for (const node of nodes) if (!this.#readers.has(node) && this.#earlyAskers.delete(node)) this.#greeted.add(node)
     this.#readers = new Set(nodes)
   }
 
@@ -356,13 +356,13 @@ export class Space {
   #answer(from: string, message: GossipMessage): readonly GossipMessage[] {
     switch (message.type) {
       case 'fingerprint':
-        this.#noteKnock(from)
+        this.#noteEarlyAsker(from)
         return this.#comparison.onFingerprint(from, message.hash)
       case 'buckets':
-        this.#noteKnock(from)
+        this.#noteEarlyAsker(from)
         return this.#comparison.onBuckets(from, message.hashes)
       case 'digest': {
-        if (message.range.of === 'all') this.#noteKnock(from)
+        if (message.range.of === 'all') this.#noteEarlyAsker(from)
         this.#noteClaims(from, message.owners)
         const answers = this.#comparison.onDigest(from, message)
         const own = message.answer === 'wants-answer' ? message.owners.find(({ owner }) => owner === this.#self) : undefined
@@ -383,12 +383,12 @@ export class Space {
     }
   }
 
-  #noteKnock(from: string): void {
+  #noteEarlyAsker(from: string): void {
     if (this.#rights.part !== 'holder' || this.#readers.has(from) || this.#partners.includes(from)) return
-    this.#knocked.add(from)
-    for (const first of this.#knocked) {
-      if (this.#knocked.size <= knockedMax) break
-      this.#knocked.delete(first)
+    this.#earlyAskers.add(from)
+    for (const first of this.#earlyAskers) {
+      if (this.#earlyAskers.size <= earlyAskersMax) break
+      this.#earlyAskers.delete(first)
     }
   }
 
@@ -471,7 +471,7 @@ export class Space {
     const gaps: string[] = []
     /** Owners whose deltas were accepted. */
     const heard: string[] = []
-    const news: { readonly keyspace: Keyspace; readonly before: number }[] = []
+    const updates: { readonly keyspace: Keyspace; readonly before: number }[] = []
     let rows = 0
     for (const delta of deltas) {
       if (delta.owner === this.#self) this.#meetOwnPast(from, delta)
@@ -496,12 +496,12 @@ export class Space {
       // Readers request only once between comparisons, because an owner may write faster than all readers can be served.
       if (!isCut && this.#rights.part === 'holder') this.#gapsAsked.delete(delta.owner)
       rows += delta.rows.length
-      news.push({ keyspace, before: before.epoch === delta.epoch ? before.max : 0 })
+      updates.push({ keyspace, before: before.epoch === delta.epoch ? before.max : 0 })
     }
     // A node that is catching up does not relay, because the other nodes already have these rows.
-    if (!push && rows > newsRowsMax) this.#fallBehind()
-    else if (this.#rights.part === 'holder') for (const { keyspace, before } of news) this.#heat(keyspace, before)
-    if (news.length > 0) this.#stir()
+    if (!push && rows > relayRowsMax) this.#fallBehind()
+    else if (this.#rights.part === 'holder') for (const { keyspace, before } of updates) this.#heat(keyspace, before)
+    if (updates.length > 0) this.#stir()
     for (const owner of gaps) this.#gapsAsked.add(owner)
     const answers = gaps.length === 0 ? [] : [this.#comparison.asking(gaps)]
     // If no delta was accepted, asking for more would fetch the same rows again.

@@ -50,8 +50,8 @@ export class Sync {
   #patientUntilMs: number | undefined
   #isHot = false
   /** The size of the current burst of updates, and the time of its last update. */
-  #newsCount = 0
-  #newsMs = 0
+  #burstCount = 0
+  #burstMs = 0
   #isAwaitingQuiet = false
   readonly #rounds = new Allowance(roundsMax, roundsPerSecond)
   #changes = 0
@@ -235,13 +235,13 @@ export class Sync {
    * Counts incoming updates. Random gossip loses part of a burst, and the next ping would take up to a second to show that. After
    * a burst, this member therefore syncs with others until its table stops changing.
    */
-  heard(news: number): void {
-    if (news === 0 || this.#isAwaitingQuiet) return
+  heard(updates: number): void {
+    if (updates === 0 || this.#isAwaitingQuiet) return
     const { nowMs } = this.#local
-    this.#newsCount = news + (nowMs - this.#newsMs > quietMs ? 0 : this.#newsCount)
-    this.#newsMs = nowMs
-    if (this.#newsCount < many) return
-    this.#newsCount = 0
+    this.#burstCount = updates + (nowMs - this.#burstMs > quietMs ? 0 : this.#burstCount)
+    this.#burstMs = nowMs
+    if (this.#burstCount < many) return
+    this.#burstCount = 0
     this.#isAwaitingQuiet = true
     this.#awaitQuiet()
   }

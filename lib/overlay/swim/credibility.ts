@@ -17,30 +17,30 @@ interface AccuserRecord {
  * @see consul#5928, where one such member destabilised the whole group
  */
 export class Credibility {
-  readonly #standings = new Map<NodeId, AccuserRecord>()
+  readonly #accusers = new Map<NodeId, AccuserRecord>()
 
   isIgnored(accuser: NodeId, nowMs: number): boolean {
-    return (this.#standings.get(accuser)?.ignoredUntilMs ?? 0) > nowMs
+    return (this.#accusers.get(accuser)?.ignoredUntilMs ?? 0) > nowMs
   }
 
   /** Records that `subject` refuted an accusation of silence. */
   refuted(accuser: NodeId, subject: NodeId, nowMs: number): void {
-    const standing = this.#standings.get(accuser) ?? { wrong: new Map<NodeId, number>(), ignoredUntilMs: 0 }
+    const record = this.#accusers.get(accuser) ?? { wrong: new Map<NodeId, number>(), ignoredUntilMs: 0 }
     // Entries are oldest first, so expiry can stop at the first recent entry.
-    for (const [id, atMs] of standing.wrong) {
+    for (const [id, atMs] of record.wrong) {
       if (nowMs - atMs <= windowMs) break
-      standing.wrong.delete(id)
+      record.wrong.delete(id)
     }
-    standing.wrong.delete(subject)
-    standing.wrong.set(subject, nowMs)
-    if (standing.wrong.size >= wrongMax) standing.ignoredUntilMs = nowMs + windowMs
-    if (this.#standings.size < accusersMax || this.#standings.has(accuser)) this.#standings.set(accuser, standing)
+    record.wrong.delete(subject)
+    record.wrong.set(subject, nowMs)
+    if (record.wrong.size >= wrongMax) record.ignoredUntilMs = nowMs + windowMs
+    if (this.#accusers.size < accusersMax || this.#accusers.has(accuser)) this.#accusers.set(accuser, record)
   }
 
   prune(nowMs: number): void {
-    for (const [accuser, { wrong, ignoredUntilMs }] of this.#standings) {
+    for (const [accuser, { wrong, ignoredUntilMs }] of this.#accusers) {
       const isOld = [...wrong.values()].every((atMs) => nowMs - atMs > windowMs)
-      if (isOld && ignoredUntilMs <= nowMs) this.#standings.delete(accuser)
+      if (isOld && ignoredUntilMs <= nowMs) this.#accusers.delete(accuser)
     }
   }
 }

@@ -18,7 +18,7 @@ export class GossipRounds {
   readonly #local: Local
   #next: Timer | undefined
   /** A rumour was added since the last round. */
-  #hasNews = false
+  #hasNewRumour = false
   readonly #haste = new Allowance(hasteMax, hastePerSecond)
 
   constructor(local: Local) {
@@ -30,7 +30,7 @@ export class GossipRounds {
     // Small groups need no round for calm rumours. Seeds introduce newcomers, members reach verdicts themselves, and pings carry
     // both.
     if (pace === 'calm' && this.#local.introductions.reachAll) return
-    this.#hasNews = true
+    this.#hasNewRumour = true
     if (this.#next !== undefined && (pace === 'calm' || !this.#mayHurry(this.#next))) return
     this.#local.timers.cancel(this.#next)
     this.#next = this.#local.after(gatherMs, () => this.#round())
@@ -62,8 +62,8 @@ export class GossipRounds {
    */
   #audience(): MemberRecord[] {
     const { table, id, options } = this.#local
-    const [next] = this.#hasNews ? table.successors(id, 1, isAlive) : []
-    this.#hasNews = false
+    const [next] = this.#hasNewRumour ? table.successors(id, 1, isAlive) : []
+    this.#hasNewRumour = false
     const first = next !== undefined && this.#local.reaches(next) ? [next] : []
     const living = [
       ...first,

@@ -46,7 +46,7 @@ export class Local {
   readonly introductions: Introductions
   nowMs = 0
   /** The running count of urgent rumours: changes and new accusations about known members. */
-  newsCount = 0
+  updateCount = 0
   #effects: Effect[] = []
   readonly #rounds: GossipRounds
 
@@ -155,7 +155,7 @@ export class Local {
 
   /** Passes a record on. */
   spread(record: MemberRecord, pace: Pace = 'pressing'): void {
-    if (pace === 'pressing') this.newsCount++
+    if (pace === 'pressing') this.updateCount++
     this.rumours.add(record, pace)
     this.#rounds.hasten(pace)
   }

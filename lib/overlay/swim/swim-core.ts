@@ -29,8 +29,8 @@ const lateMs = 50
 /** Extra time after a stall for reading pending packets. */
 const graceMs = 100
 /** Interval and fan-out of contact attempts until the first packet arrives. */
-const knockMs = 500
-const knocks = 3
+const contactMs = 500
+const contactsAtOnce = 3
 /** How long to wait for a seed's sync request. A seed that sends none already knows us, or is busy. */
 const hostMs = 250
 /** The group as a whole tries each of its dead about once in this time. */
@@ -39,7 +39,7 @@ const healMs = 1000
 const healDialShare = 0.25
 const housekeepingMs = 30_000
 /** The records of a reply are spread as rumours only up to this count. */
-const newsMax = 8
+const spreadRecordsMax = 8
 /** Profiles pulled at once. Anti-entropy fetches the rest. */
 const profilesMax = 100
 
@@ -88,7 +88,7 @@ export class SwimCore {
   readonly #gone: readonly MemberRecord[]
   readonly #heard = new Map<NodeId, number>()
   #isStarted = false
-  #nextKnock: Timer | undefined
+  #nextContact: Timer | undefined
   /** The timer for the next attempt to reach a dead member, and the dead count when it was set. */
   #nextHeal: Timer | undefined
   #healsFor = 0
@@ -200,7 +200,7 @@ export class SwimCore {
       this.#ledger.neighbours.announce()
       if (this.#isKnown) return
       this.#local.spread(this.#local.self, this.#isNew ? 'calm' : 'pressing')
-      this.#knock()
+      this.#contactMembers()
     })
   }
 
@@ -223,12 +223,12 @@ export class SwimCore {
       if (to !== this.#local.id || from === this.#local.id || this.#ledger.removed.has(from)) return
       this.#wasHeard = true
       this.#ledger.heard(from, packet.epoch)
-      const origin = message.type === 'share' ? (records.length > newsMax ? 'history' : 'answer') : 'news'
+      const origin = message.type === 'share' ? (records.length > spreadRecordsMax ? 'history' : 'answer') : 'news'
       let changes = 0
-      const newsBefore = this.#local.newsCount
+      const updatesBefore = this.#local.updateCount
       for (const record of records) if (this.#ledger.learn(record, origin, from)) changes++
       if (message.type === 'share') this.#sync.learned(changes)
-      this.#sync.heard(this.#local.newsCount - newsBefore)
+      this.#sync.heard(this.#local.updateCount - updatesBefore)
       if (this.#hear(packet)) this.#answer(packet, lane)
     })
   }
@@ -298,7 +298,7 @@ export class SwimCore {
       this.#ledger.suspicions.restart()
       this.#ledger.sayAnew()
       this.#wasHeard = false
-      this.#knock()
+      this.#contactMembers()
     })
   }
 
@@ -458,11 +458,11 @@ export class SwimCore {
   }
 
   /** Contacts a few members at a time until one answers. Used after a restart or a long sleep. */
-  #knock(): void {
-    this.#local.timers.cancel(this.#nextKnock)
+  #contactMembers(): void {
+    this.#local.timers.cancel(this.#nextContact)
     if (this.#wasHeard || this.#ledger.isLeaving) return
-    for (const { id } of this.#local.someone(knocks, isHere)) this.#sync.ask(id)
-    this.#nextKnock = this.#local.after(knockMs * (1 + this.#local.random()), () => this.#knock())
+    for (const { id } of this.#local.someone(contactsAtOnce, isHere)) this.#sync.ask(id)
+    this.#nextContact = this.#local.after(contactMs * (1 + this.#local.random()), () => this.#contactMembers())
   }
 
   /** Each of the dead is tried about once a second by the group, not by each member. */

@@ -280,14 +280,14 @@ export class SwimRunner implements Membership, AsyncDisposable {
       case 'lanes':
         this.#isStreamOnly = effect.lanes === 'stream'
         if (this.#isStreamOnly)
-          logger.warn({ node }, 'no datagram passes between this node and others: probes ride the links until one does')
+          logger.warn({ node }, 'no datagram passes between this node and others: probes use the links until UDP works again')
         else logger.info({ node }, 'datagrams pass again')
         return
       case 'outbid':
         this.#count.outbid++
         logger.warn(
           { node, epoch: effect.epoch },
-          'members heard of a later start of this node, and were told of a later one: does a copy of its directory run elsewhere?',
+          'members reported a later start of this node, so it raised its epoch: does a copy of its directory run elsewhere?',
         )
     }
   }
@@ -342,7 +342,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
     const driftMs = clock.wallMs() - clock.now()
     const aheadMs = driftMs - this.#driftMs
     this.#driftMs = driftMs
-    if (aheadMs > sleptMs) logger.info({ node, aheadMs }, 'this host slept, or its clock was set: members are asked anew')
+    if (aheadMs > sleptMs) logger.info({ node, aheadMs }, 'this host slept, or its clock was set: refreshing the member list')
     this.#run((nowMs) => (aheadMs > sleptMs ? this.core.woke(nowMs) : this.core.tick(nowMs)))
   }
 }

@@ -275,7 +275,7 @@ export class Rpc {
     mode: CallMode,
     method: string,
     params: unknown,
-    { signal, deadlineMs: wishedMs, channel = 'rpc', itemValuesMax = Number.POSITIVE_INFINITY }: CallOptions,
+    { signal, deadlineMs: requestedMs, channel = 'rpc', itemValuesMax = Number.POSITIVE_INFINITY }: CallOptions,
   ) {
     if (this.#closed !== undefined) throw this.#closed
     if (signal?.aborted) throw abortedCall(method, signal)
@@ -283,7 +283,7 @@ export class Rpc {
     if (refusal !== undefined) throw refusal
     if (this.#outgoing.size >= callsMaxOf(this.#world.link.identity.role, method)) throw tooMany('awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
-    const deadlineMs = wishedMs === undefined || wishedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(wishedMs))
+    const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
     this.#world.send(encodeRpc({ type: 'call', id, mode, method, params, deadlineMs: deadlineMs ?? 0 }), 'bounded', channel)
     this.#nextId += 2

@@ -50,7 +50,7 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
 const drops = ({ lane }: Station): Record<string, number> =>
   Object.fromEntries(Object.entries(lane.counters.dropped).filter(([, count]) => count > 0))
 
-t.test('a packet arrives with its sender, the epoch of its start and its payload, and shows none of it on the way', async (t) => {
+t.test('a packet arrives with its sender, epoch and payload, and is not readable in transit', async (t) => {
   const { net, a, b } = pair()
   let seen: Uint8Array | undefined
   net.fate = (_from, _to, bytes) => {
@@ -66,7 +66,7 @@ t.test('a packet arrives with its sender, the epoch of its start and its payload
   t.equal(b.lane.counters.received, 1)
 })
 
-t.test("a packet is sealed as its form says, under the key that HKDF makes of the ring's for its sender", async (t) => {
+t.test('a packet is sealed in the documented format, under the sender’s HKDF-derived key', async (t) => {
   const { net, a } = pair()
   const seen: Uint8Array[] = []
   net.fate = (_from, _to, bytes) => {
@@ -111,7 +111,7 @@ t.test('a replayed packet is dropped and counted, also after it was overtaken', 
   t.same(drops(b), { replayed: 10 })
 })
 
-t.test('a process that started again is heard, and what was taken from its former life is not', async (t) => {
+t.test('packets of a restarted process are accepted, and replays from its previous epoch are not', async (t) => {
   const { net, a, b } = pair()
   let old: Uint8Array | undefined
   net.fate = (_from, _to, bytes) => {
@@ -136,25 +136,22 @@ t.test('a process that started again is heard, and what was taken from its forme
   t.same(drops(b), { replayed: 1 })
 })
 
-t.test(
-  'a later start that somebody claimed with a stolen key silences the true sender until the key goes, and no longer',
-  async (t) => {
-    const { net, a, b } = pair()
-    const thief = station(net, 'c:1', 'aaaaaaaaaaaa', { epoch: 1_000_000 })
-    thief.lane.send('b:1', Buffer.from('I am a'))
-    net.deliver()
-    a.lane.send('b:1', Buffer.from('no, I am'))
-    net.deliver()
-    t.same(drops(b), { replayed: 1 })
-    for (const each of [a, b]) each.ring = rotateKeyring(firstRing, Buffer.alloc(32, 7), 1)
-    a.lane.send('b:1', Buffer.from('under the next key'))
-    net.deliver()
-    t.same(
-      b.heard.map(({ payload }) => text(payload)),
-      ['I am a', 'under the next key'],
-    )
-  },
-)
+t.test('an epoch forged with a stolen key silences the real sender only until the key is rotated out', async (t) => {
+  const { net, a, b } = pair()
+  const thief = station(net, 'c:1', 'aaaaaaaaaaaa', { epoch: 1_000_000 })
+  thief.lane.send('b:1', Buffer.from('I am a'))
+  net.deliver()
+  a.lane.send('b:1', Buffer.from('no, I am'))
+  net.deliver()
+  t.same(drops(b), { replayed: 1 })
+  for (const each of [a, b]) each.ring = rotateKeyring(firstRing, Buffer.alloc(32, 7), 1)
+  a.lane.send('b:1', Buffer.from('under the next key'))
+  net.deliver()
+  t.same(
+    b.heard.map(({ payload }) => text(payload)),
+    ['I am a', 'under the next key'],
+  )
+})
 
 t.test('a packet is refused the second time under whichever key of the ring, however often the ring moved on', async (t) => {
   const { net, a, b } = pair()
@@ -266,7 +263,7 @@ t.test(
   },
 )
 
-t.test('who only claims to be a member, under whatever key of the ring, leaves no key behind and takes none away', async (t) => {
+t.test('a forged sender neither adds nor evicts a derived key, whichever key id it uses', async (t) => {
   const ring = rotateKeyring(firstRing, Buffer.alloc(32, 7), 1)
   const [sender, receiver] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb'].map(
     (node) => new Sealing({ node, cluster, epoch: 1, keyring: () => ring }),

@@ -19,7 +19,7 @@ function world() {
   return { asked, hosts, time, turn, answer: (host: string) => answers.get(host) as Deferred<readonly string[]> }
 }
 
-t.test('nobody waits for a name: it is asked for once, and known afterwards', async (t) => {
+t.test('a name lookup never blocks, runs once and is cached', async (t) => {
   const { asked, hosts, time, turn, answer } = world()
   for (let packet = 0; packet < 100; packet++) t.equal(hosts.find('a'), undefined)
   t.same(asked, ['a'])
@@ -34,7 +34,7 @@ t.test('nobody waits for a name: it is asked for once, and known afterwards', as
   t.equal(hosts.find('a'), '10.0.0.2')
 })
 
-t.test('a name service that hangs is asked twice at once, whatever the number of names, and the known ones stay', async (t) => {
+t.test('a hanging resolver gets at most two concurrent lookups, and cached names stay', async (t) => {
   const { asked, hosts, time, turn, answer } = world()
   hosts.find('known')
   answer('known').resolve(['10.0.0.1'])
@@ -53,7 +53,7 @@ t.test('a name service that hangs is asked twice at once, whatever the number of
   t.notOk(asked.slice(3).includes('dead0'))
 })
 
-t.test('a name that failed is asked for again after a while, and keeps what it last named', async (t) => {
+t.test('a failed lookup is retried later and keeps the cached addresses', async (t) => {
   const { asked, hosts, time, turn, answer } = world()
   hosts.find('a')
   answer('a').resolve(['10.0.0.1'])
@@ -68,7 +68,7 @@ t.test('a name that failed is asked for again after a while, and keeps what it l
   t.equal(asked.length, 3)
 })
 
-t.test('of several addresses each is tried in turn, until one is heard; that one as long as it is', async (t) => {
+t.test('a name’s addresses are tried in turn, and an address is kept while it answers', async (t) => {
   const { hosts, time, turn, answer } = world()
   const addresses = ['2001:db8::1', '10.0.0.1', '10.0.0.2']
   hosts.find('a')

@@ -48,7 +48,7 @@ t.test('a socket for all addresses sends to IPv4, to IPv6 and to names', { skip 
   }
 })
 
-t.test('what came over IPv4 is told as such, and can be answered there, by a socket for all addresses', { skip }, async (t) => {
+t.test('a dual-stack socket reports IPv4 senders as IPv4 and can reply to them', { skip }, async (t) => {
   const all = await bind(t, '[::]:0')
   const four = await bind(t, '127.0.0.1:0')
   const asked = await exchange(four, `127.0.0.1:${portOf(all)}`, all)
@@ -57,7 +57,7 @@ t.test('what came over IPv4 is told as such, and can be answered there, by a soc
   t.equal(answered.from, `127.0.0.1:${portOf(all)}`)
 })
 
-t.test('a socket says of an address of the other family that it does not reach it', { skip }, async (t) => {
+t.test('a socket reports an address of the other family as unreachable', { skip }, async (t) => {
   const bytes = Buffer.from('hello?')
   const four = await bind(t, '127.0.0.1:0')
   const six = await bind(t, '[::1]:0')

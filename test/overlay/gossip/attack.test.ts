@@ -48,7 +48,7 @@ function flood(space: Space, epoch: number, messages: number): void {
   }
 }
 
-t.test('a worker that writes without end is dropped at its bound, and heard again when it has started anew', async (t) => {
+t.test('a worker that exceeds its size limit is dropped until it restarts', async (t) => {
   const space = manager()
   heard(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
   flood(space, 1, Math.ceil(ownerMaxBytes / 48_000) + 50)
@@ -60,7 +60,7 @@ t.test('a worker that writes without end is dropped at its bound, and heard agai
   t.equal([...space.rows('load')].filter(({ owner }) => owner === 'w1').length, 1)
 })
 
-t.test('rows of one byte are counted, since each takes some hundreds here', async (t) => {
+t.test('one-byte rows count against the row limit, since each takes hundreds of bytes of memory', async (t) => {
   const space = manager()
   for (let from = 0; from <= ownerMaxRows && space.overfull === 0; from += 1_000) {
     const rows = Array.from({ length: 1_000 }, (_, at): Row => {
@@ -73,7 +73,7 @@ t.test('rows of one byte are counted, since each takes some hundreds here', asyn
   t.notOk(space.holds('w1'))
 })
 
-t.test('rows that are put in doubt by one reset after another weigh on', async (t) => {
+t.test('unconfirmed rows still count against the limit after repeated resets', async (t) => {
   const space = manager()
   const messages = Math.ceil(ownerMaxBytes / 48_000) + 50
   for (let gc = 10; gc < messages + 10; gc++) {
@@ -161,7 +161,7 @@ t.test('a row that is written over and over, or deleted and made again, weighs n
   t.equal(space.overfull, 0)
 })
 
-t.test('a worker can neither write, delete, hide, nor begin anew what another owns, nor is it told of it', async (t) => {
+t.test('a worker cannot read, write, delete, hide or reset another owner’s rows', async (t) => {
   const space = manager()
   const own = [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]
   heard(space, 'w2', deltas('w2', 1, 0, own))
@@ -192,47 +192,41 @@ t.test('a worker can neither write, delete, hide, nor begin anew what another ow
   t.equal(space.summary('w2')?.epoch, 1)
 })
 
-t.test(
-  'a worker cannot have a manager begin a later life of itself: with the last number there is none would hear it again',
-  async (t) => {
-    for (const epoch of [2, claimedEpochMax, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
-      const space = manager()
-      space.write('load', 'cpu', Uint8Array.of(1))
-      heard(space, 'w1', deltas('m1', epoch, 0, []))
-      const owners = [{ owner: 'm1', epoch, gc: 0, max: 9 }]
-      heard(space, 'w1', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
-      t.equal(space.ownEpoch, 1, `${epoch}`)
-      heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
-      t.equal(
-        space.ownEpoch,
-        epoch < claimedEpochMax ? epoch + 1 : 1,
-        'another manager may say so, as long as there is room above it',
-      )
-    }
-  },
-)
-
-t.test(
-  'the last lives there are cannot be claimed, so that whatever an owner says can be retracted in words all can read',
-  async (t) => {
-    const row = { table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }
-    for (const epoch of [claimedEpochMax + 1, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
-      const space = manager()
-      heard(space, 'w1', deltas('w1', epoch, 0, [row]))
-      t.notOk(space.holds('w1'), `${epoch}`)
-    }
+t.test('a worker cannot make a manager raise its epoch and so exhaust its epochs', async (t) => {
+  for (const epoch of [2, claimedEpochMax, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
     const space = manager()
-    space.partners(['m2'])
-    for (const epoch of [claimedEpochMax - 2, claimedEpochMax]) {
-      heard(space, 'w1', deltas('w1', epoch, 0, [row]))
-      t.ok(space.holds('w1'))
-      space.retract('w1')
-      t.notOk(space.holds('w1'))
-      const told = space.tick(epoch).flatMap(({ message }) => decodeGossip(encodeGossip(message)))
-      t.ok(told.some((message) => message.type === 'deltas' && message.deltas.some(({ owner }) => owner === 'w1')))
-    }
-  },
-)
+    space.write('load', 'cpu', Uint8Array.of(1))
+    heard(space, 'w1', deltas('m1', epoch, 0, []))
+    const owners = [{ owner: 'm1', epoch, gc: 0, max: 9 }]
+    heard(space, 'w1', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
+    t.equal(space.ownEpoch, 1, `${epoch}`)
+    heard(space, 'm2', { type: 'digest', scope: 's', range: { of: 'all' }, answer: 'wants-answer', owners })
+    t.equal(
+      space.ownEpoch,
+      epoch < claimedEpochMax ? epoch + 1 : 1,
+      'another manager may say so, as long as there is room above it',
+    )
+  }
+})
+
+t.test('the highest epochs cannot be claimed, so a retraction can always be encoded', async (t) => {
+  const row = { table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }
+  for (const epoch of [claimedEpochMax + 1, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER]) {
+    const space = manager()
+    heard(space, 'w1', deltas('w1', epoch, 0, [row]))
+    t.notOk(space.holds('w1'), `${epoch}`)
+  }
+  const space = manager()
+  space.partners(['m2'])
+  for (const epoch of [claimedEpochMax - 2, claimedEpochMax]) {
+    heard(space, 'w1', deltas('w1', epoch, 0, [row]))
+    t.ok(space.holds('w1'))
+    space.retract('w1')
+    t.notOk(space.holds('w1'))
+    const told = space.tick(epoch).flatMap(({ message }) => decodeGossip(encodeGossip(message)))
+    t.ok(told.some((message) => message.type === 'deltas' && message.deltas.some(({ owner }) => owner === 'w1')))
+  }
+})
 
 /** As many summaries of one owner as a message holds. */
 function repeated(owner: string, summary: { readonly epoch: number; readonly gc: number; readonly max: number }): GossipMessage {
@@ -240,7 +234,7 @@ function repeated(owner: string, summary: { readonly epoch: number; readonly gc:
   return { type: 'digest', scope: 's', range: { of: 'listed' }, answer: 'wants-answer', owners }
 }
 
-t.test('a reader that lies about the life of another cannot silence it: it outbids whatever is retracted for that', async (t) => {
+t.test('a reader that lies about an owner’s epoch cannot silence that owner', async (t) => {
   for (const epoch of [2 ** 51 - 1, 2 ** 51, claimedEpochMax - 1, claimedEpochMax]) {
     const space = manager()
     const other = new Space({ scope: 's', self: 'w2', epoch: 5, part: 'author', random: seededRandom(2), accepts: () => true })
@@ -265,7 +259,7 @@ t.test('a digest that names an owner twice is refused unread', async (t) => {
   t.throws(() => decodeGossip(bytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('who is ahead of a holder in one owner’s rows is asked for them once, however often it says so', async (t) => {
+t.test('a node that is ahead on an owner is asked for the rows once, however often it reports that', async (t) => {
   const space = manager()
   heard(space, 'w1', deltas('w1', 2 ** 40, 2 ** 40, []))
   const answers = space.receive('w1', repeated('w1', { epoch: 2 ** 41, gc: 0, max: 0 })).map(({ message }) => message)
@@ -273,7 +267,7 @@ t.test('who is ahead of a holder in one owner’s rows is asked for them once, h
   t.equal((answers[0] as GossipMessage & { type: 'digest' }).owners.length, 1)
 })
 
-t.test('what a holder lacks is asked for in a message that can be sent, however much that is', async (t) => {
+t.test('a request for missing rows fits the message limit, however many are missing', async (t) => {
   const space = manager()
   const owners = Array.from({ length: 3_500 }, (_, number) => ({ owner: `o${number}`, epoch: 2 ** 40 + 1, gc: 0, max: 9 }))
   for (let from = 0; from < owners.length; from += 400) {
@@ -291,23 +285,20 @@ t.test('what a holder lacks is asked for in a message that can be sent, however 
   t.equal(asked.size, owners.length, 'and all of it in the end')
 })
 
-t.test(
-  'a node that lists others in its rows, or asks for more of them, does not learn where a holder stands with them',
-  async (t) => {
-    const space = manager()
-    heard(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
-    const { deltas: forged } = deltas('w2', 1, 1, []) as GossipMessage & { type: 'deltas' }
-    const own = deltas('w1', 1, 0, [{ table: 't', key: '', version: 1, value: Uint8Array.of(1) }]) as GossipMessage & {
-      type: 'deltas'
-    }
-    for (const push of [true, false]) {
-      const message = { type: 'deltas', scope: 's', push, more: { of: 'listed' } } as const
-      const answers = heard(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
-      const named = answers.flatMap((answer) => (answer.type === 'digest' ? answer.owners : [])).map(({ owner }) => owner)
-      t.notOk(named.includes('w2'))
-    }
-  },
-)
+t.test('a node cannot learn a holder’s versions of other owners by naming them in deltas', async (t) => {
+  const space = manager()
+  heard(space, 'w2', deltas('w2', 1, 0, [{ table: 'load', key: 'cpu', version: 1, value: Uint8Array.of(1) }]))
+  const { deltas: forged } = deltas('w2', 1, 1, []) as GossipMessage & { type: 'deltas' }
+  const own = deltas('w1', 1, 0, [{ table: 't', key: '', version: 1, value: Uint8Array.of(1) }]) as GossipMessage & {
+    type: 'deltas'
+  }
+  for (const push of [true, false]) {
+    const message = { type: 'deltas', scope: 's', push, more: { of: 'listed' } } as const
+    const answers = heard(space, 'w1', { ...message, deltas: [...forged, ...own.deltas] })
+    const named = answers.flatMap((answer) => (answer.type === 'digest' ? answer.owners : [])).map(({ owner }) => owner)
+    t.notOk(named.includes('w2'))
+  }
+})
 
 /** A manager that receives many owners at once, all of which are then removed. */
 function afterRemovals(count: number, self = 'm1'): Space {
@@ -323,7 +314,7 @@ function afterRemovals(count: number, self = 'm1'): Space {
   return space
 }
 
-t.test('a manager that starts where thousands of nodes were removed compares itself in messages that can be sent', async (t) => {
+t.test('comparisons fit the message limit after thousands of nodes were removed', async (t) => {
   const space = afterRemovals(5_000)
   for (const hash of [new Uint8Array(8), new Uint8Array(8).fill(7)]) heard(space, 'm2', { type: 'fingerprint', scope: 's', hash })
   const answers = heard(space, 'm2', { type: 'buckets', scope: 's', hashes: new Uint8Array(2_048).fill(1) })
@@ -356,7 +347,7 @@ function converse(m1: Space, m2: Space): void {
   }
 }
 
-t.test('one who has not heard that a node was removed, and tells of it without end, is not asked for more of that', async (t) => {
+t.test('a peer that keeps sending a removed node’s rows is not asked for more', async (t) => {
   const [behind, space] = [afterRemovals(0, 'm2'), afterRemovals(10)]
   for (let number = 0; number < 10; number++) {
     const owner = `worker${number}`.padEnd(12, 'x')
@@ -370,7 +361,7 @@ t.test('one who has not heard that a node was removed, and tells of it without e
   t.equal([...behind.holdings()].length, 11)
 })
 
-t.test('two who were told one life of a worker with different pasts do not ask each other without end', async (t) => {
+t.test('two holders with conflicting histories of one epoch do not loop', async (t) => {
   const [one, other] = [afterRemovals(0), afterRemovals(0, 'm2')]
   const tell = (space: Space, delta: Partial<Delta>): void => {
     const whole: Delta = { owner: 'w1', epoch: 5, from: 0, to: 1, gc: 0, max: 1, reset: false, rows: [], ...delta }
@@ -386,7 +377,7 @@ t.test('two who were told one life of a worker with different pasts do not ask e
   t.ok(other.get('m1', 't', 'own'))
 })
 
-t.test('owners that are refused for some lives only are listed, in as many messages as it takes', async (t) => {
+t.test('temporarily refused owners are listed, in as many messages as needed', async (t) => {
   const space = manager()
   const count = 3_000
   for (let number = 0; number < count; number++) {
@@ -430,7 +421,7 @@ t.test('a digest that names more buckets than there are is refused unread', asyn
   t.throws(() => decodeGossip(encodeGossip(message)), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('to one that has more and forgot less, nothing is said that cannot be read', async (t) => {
+t.test('a peer that is ahead but has purged less is sent no invalid delta', async (t) => {
   const space = manager()
   const delta: Delta = {
     owner: 'w1',
@@ -488,35 +479,32 @@ function wild(random: Random): GossipMessage {
   return pick(random, kinds) as GossipMessage
 }
 
-t.test(
-  '20,000 messages of nonsense in good form, from workers and managers: a holder goes on, and all it says can be read',
-  async (t) => {
-    const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 11))
-    let space = manager()
-    let nowMs = 0
-    for (let round = 0; round < 20_000; round++) {
-      const message = wild(random)
-      let readable: GossipMessage
-      try {
-        readable = decodeGossip(encodeGossip(message))
-      } catch {
-        continue // the decoder rejects inconsistent messages
-      }
-      for (const { message: answer } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
-        decodeGossip(encodeGossip(answer))
-      nowMs += below(random, 60)
-      for (const { message: said } of space.tick(nowMs)) decodeGossip(encodeGossip(said))
-      space.takeChanges()
-      if (random() < 0.01) space.retract(pick(random, ['w1', 'w2']) as string)
-      if (random() < 0.01) space.write('t', `own${below(random, 5)}`, Uint8Array.of(1))
-      if (random() < 0.01)
-        space.standing(pick(random, ['w1', 'w2']) as string, pick(random, ['alive', 'failed'] as const) as 'alive', nowMs)
-      space.partners(['m2', 'w1'])
-      if (round % 500 === 499) space = manager()
+t.test('a holder survives 20,000 well-formed random messages and sends only valid messages', async (t) => {
+  const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 11))
+  let space = manager()
+  let nowMs = 0
+  for (let round = 0; round < 20_000; round++) {
+    const message = wild(random)
+    let readable: GossipMessage
+    try {
+      readable = decodeGossip(encodeGossip(message))
+    } catch {
+      continue // the decoder rejects inconsistent messages
     }
-    t.pass()
-  },
-)
+    for (const { message: answer } of space.receive(pick(random, ['w1', 'm2']) as string, readable))
+      decodeGossip(encodeGossip(answer))
+    nowMs += below(random, 60)
+    for (const { message: said } of space.tick(nowMs)) decodeGossip(encodeGossip(said))
+    space.takeChanges()
+    if (random() < 0.01) space.retract(pick(random, ['w1', 'w2']) as string)
+    if (random() < 0.01) space.write('t', `own${below(random, 5)}`, Uint8Array.of(1))
+    if (random() < 0.01)
+      space.standing(pick(random, ['w1', 'w2']) as string, pick(random, ['alive', 'failed'] as const) as 'alive', nowMs)
+    space.partners(['m2', 'w1'])
+    if (round % 500 === 499) space = manager()
+  }
+  t.pass()
+})
 
 /** The maximum length. */
 const scope = 's'.repeat(256)
@@ -565,53 +553,50 @@ function huge(random: Random, from: string): GossipMessage {
   return { type: 'deltas', scope, deltas, push: random() < 0.5, ...(random() < 0.5 && { more: range }) }
 }
 
-t.test(
-  'messages with their lists at their limits, from workers and managers, end no manager, whatever it answers and says by itself',
-  async (t) => {
-    const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 12))
-    let [read, answered, largestBytes] = [0, 0, 0]
-    for (let life = 0; life < 6; life++) {
-      const clock = new ManualClock()
-      await using gossip = new Gossip({
-        self: 'm1',
-        epoch: 1,
-        clock,
-        random,
-        accepts: (_scope, from, owner) => from === owner || from.startsWith('m'),
-        send: (_to, bytes) => {
-          decodeGossip(bytes)
-          answered++
-          largestBytes = Math.max(largestBytes, bytes.length)
-          return random() < 0.9
-        },
-      })
-      gossip.join(scope, { part: 'holder' })
-      gossip.partners(scope, ['m2'])
-      gossip.readers(scope, ['w1', 'w2'])
-      gossip.start()
-      const table = gossip.table(scope, '', natural)
-      for (let round = 0; round < 30; round++) {
-        const from = pick(random, life % 2 === 0 ? ['w1', 'w2'] : ['w1', 'm2']) as string
-        gossip.receive(from, encodeGossip(huge(random, from)))
-        gossip.receive(from, encodeGossip({ type: 'fingerprint', scope, hash: new Uint8Array(8) }))
-        gossip.receive(from, encodeGossip({ type: 'buckets', scope, hashes: new Uint8Array(2_048).fill(round) }))
-        const nobody = { type: 'digest', scope, range: { of: 'all' }, answer: 'wants-answer', owners: [] } as const
-        gossip.receive(from, encodeGossip(nobody))
-        if (random() < 0.1) table.set('own', round)
-        for (const owner of gossip.owners(scope).filter(() => random() < 0.05))
-          gossip.standing(owner, pick(random, ['failed', 'removed', 'alive'] as const) as 'failed', scope)
-        for (const [owner, epoch] of [...gossip.takeClaims(scope)].slice(0, 20)) gossip.retract(scope, owner, epoch)
-        clock.advance(below(random, 400))
-      }
-      read += gossip.counters.received
+t.test('messages with lists of maximum size do not crash a manager', async (t) => {
+  const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 12))
+  let [read, answered, largestBytes] = [0, 0, 0]
+  for (let life = 0; life < 6; life++) {
+    const clock = new ManualClock()
+    await using gossip = new Gossip({
+      self: 'm1',
+      epoch: 1,
+      clock,
+      random,
+      accepts: (_scope, from, owner) => from === owner || from.startsWith('m'),
+      send: (_to, bytes) => {
+        decodeGossip(bytes)
+        answered++
+        largestBytes = Math.max(largestBytes, bytes.length)
+        return random() < 0.9
+      },
+    })
+    gossip.join(scope, { part: 'holder' })
+    gossip.partners(scope, ['m2'])
+    gossip.readers(scope, ['w1', 'w2'])
+    gossip.start()
+    const table = gossip.table(scope, '', natural)
+    for (let round = 0; round < 30; round++) {
+      const from = pick(random, life % 2 === 0 ? ['w1', 'w2'] : ['w1', 'm2']) as string
+      gossip.receive(from, encodeGossip(huge(random, from)))
+      gossip.receive(from, encodeGossip({ type: 'fingerprint', scope, hash: new Uint8Array(8) }))
+      gossip.receive(from, encodeGossip({ type: 'buckets', scope, hashes: new Uint8Array(2_048).fill(round) }))
+      const nobody = { type: 'digest', scope, range: { of: 'all' }, answer: 'wants-answer', owners: [] } as const
+      gossip.receive(from, encodeGossip(nobody))
+      if (random() < 0.1) table.set('own', round)
+      for (const owner of gossip.owners(scope).filter(() => random() < 0.05))
+        gossip.standing(owner, pick(random, ['failed', 'removed', 'alive'] as const) as 'failed', scope)
+      for (const [owner, epoch] of [...gossip.takeClaims(scope)].slice(0, 20)) gossip.retract(scope, owner, epoch)
+      clock.advance(below(random, 400))
     }
-    t.ok(read > 500, `${read} were read`)
-    t.ok(answered > 500, `${answered} answers and pushes`)
-    t.ok(largestBytes > 30_000, `up to ${largestBytes} bytes`)
-  },
-)
+    read += gossip.counters.received
+  }
+  t.ok(read > 500, `${read} were read`)
+  t.ok(answered > 500, `${answered} answers and pushes`)
+  t.ok(largestBytes > 30_000, `up to ${largestBytes} bytes`)
+})
 
-t.test('who asks for everything again and again is answered so much a second, and others as ever', async (t) => {
+t.test('a node that keeps requesting everything is rate limited without affecting other nodes', async (t) => {
   const clock = new ManualClock()
   const said = new Map<string, number>()
   const bytesTo = (node: string): number => said.get(node) ?? 0

@@ -70,21 +70,21 @@ function alike(owners: number): readonly [Side, Side] {
 }
 
 for (const owners of [1, 100, ownersPerDigest + 100]) {
-  t.test(`two that hold the same of ${owners} owners know it by one message of less than 60 bytes`, async (t) => {
+  t.test(`two nodes that agree on ${owners} owners confirm it with one message under 60 bytes`, async (t) => {
     const [a, b] = alike(owners)
     t.same(compare(a, b), ['fingerprint'])
     t.ok(encodeGossip(a.comparison.opening('b')).length < 60)
   })
 }
 
-t.test('where they differ, one says where it stands, and is told what it lacks and asked for what it has', async (t) => {
+t.test('nodes that differ exchange a digest, the missing rows and a request', async (t) => {
   const [a, b] = alike(100)
   hear(a, 'owner7', 1)
   t.same(compare(a, b), ['fingerprint', 'digest', 'deltas'], 'the first has more')
   t.same(compare(b, a), ['fingerprint', 'digest', 'digest', 'deltas'], 'the second has more')
 })
 
-t.test('of many owners only those of the buckets that differ are listed', async (t) => {
+t.test('with many owners, a digest lists only the buckets that differ', async (t) => {
   const [a, b] = alike(ownersPerDigest + 100)
   hear(a, 'owner7', 1)
   t.same(compare(a, b), ['fingerprint', 'buckets', 'digest', 'digest', 'deltas'])
@@ -94,7 +94,7 @@ t.test('of many owners only those of the buckets that differ are listed', async 
   t.ok(digest.owners.some(({ owner }) => owner === 'owner7'))
 })
 
-t.test('one who came after an owner was removed holds the same as those who refuse it', async (t) => {
+t.test('a node that joined after an owner’s removal compares equal to nodes that refuse the owner', async (t) => {
   const [a, b] = alike(10)
   hear(a, 'removed', 3)
   a.holdings.drop('removed', never)
@@ -103,7 +103,7 @@ t.test('one who came after an owner was removed holds the same as those who refu
   t.not(compare(a, b).length, 1, 'who still holds it is not the same')
 })
 
-t.test('two that hide an owner are alike, whatever each of them still holds of it', async (t) => {
+t.test('two nodes that hide an owner compare equal, whatever rows of it they hold', async (t) => {
   const [a, b] = alike(10)
   hear(a, 'failed', 3)
   t.not(compare(a, b).length, 1)
@@ -116,7 +116,7 @@ t.test('two that hide an owner are alike, whatever each of them still holds of i
   t.not(compare(a, b).length, 1, 'it is back')
 })
 
-t.test('an author begins with itself, and answers to nothing but a digest', async (t) => {
+t.test('an author opens with a digest of itself and answers only digests', async (t) => {
   const author = side('a', 'author')
   const other = side('b')
   t.match(author.comparison.opening('b'), { type: 'digest', range: { of: 'listed' }, owners: [{ owner: 'a' }] })

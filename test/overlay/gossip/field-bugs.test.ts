@@ -28,7 +28,7 @@ function until(net: GossipNet, limitMs: number, holds: () => boolean): number {
 
 const shows = (net: GossipNet, id: string, row: string): boolean => net.shown(id).split(' ').includes(row)
 
-t.test('a row that every unasked message of its owner is lost of arrives by comparison within 5 s (moby#53437)', async (t) => {
+t.test('a row whose pushes are all lost arrives by comparison within 5 s (moby#53437)', async (t) => {
   const net = netOf(20)
   net.loses = (_from, _to, message) => message.type === 'deltas' && message.push
   net.write(idOf(0), 'attach', 'network')
@@ -56,7 +56,7 @@ t.test('the rows of a node that failed for 3 s are back within 1 s of its return
   t.ok(until(net, 5_000, () => shows(net, idOf(0), `${idOf(3)}/k0=new`) && net.agrees) <= 1_000)
 })
 
-t.test('a deletion and a new creation that arrive together are told as one change (moby#50393)', async (t) => {
+t.test('a deletion and a re-creation that arrive together are reported as one change (moby#50393)', async (t) => {
   const net = netOf(2)
   net.write(idOf(0), 'endpoint', 'old')
   net.run(1_000)
@@ -104,32 +104,29 @@ t.test('while a node that joins takes 10,000 rows in, a row written elsewhere re
   t.ok(until(net, 60_000, () => net.agrees) < 60_000, 'and the newcomer has it all in the end')
 })
 
-t.test(
-  'own news goes first, and of what others wrote no more goes at once than the budget of a flush (moby#50193)',
-  async (t) => {
-    const random = seededRandom(3)
-    const space = new Space({ scope: 's', self: 'm1', epoch: 1, part: 'holder', random, accepts: () => true })
-    space.partners(['m2'])
-    space.tick(0)
-    const writers = Array.from({ length: 20 }, (_each, number) => idOf(number))
-    for (const owner of writers) {
-      const rows = [1, 2, 3].map((version) => ({ table: 'table', key: `k${version}`, version, value: new Uint8Array(15_000) }))
-      const delta = { owner, epoch: 1, from: 0, to: 3, gc: 0, max: 3, reset: false, rows }
-      space.receive('m2', { type: 'deltas', scope: 's', deltas: [delta], push: true })
-    }
-    space.write('table', 'own', Buffer.from('x'))
-    const told = new Set<string>()
-    for (let flush = 1; flush <= 60; flush++) {
-      // Between two comparisons only updates are sent.
-      const deltas = space.tick(flush).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
-      if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'before twenty that were there earlier')
-      const bytes = deltas.flatMap(({ rows }) => rows).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
-      t.ok(bytes <= 112 * 1024, `${bytes} bytes`)
-      for (const { owner } of deltas) told.add(owner)
-    }
-    t.same([...told].sort(), ['m1', ...writers].sort(), 'and everybody’s has its turn')
-  },
-)
+t.test('local updates go first, and relayed updates stay within the flush budget (moby#50193)', async (t) => {
+  const random = seededRandom(3)
+  const space = new Space({ scope: 's', self: 'm1', epoch: 1, part: 'holder', random, accepts: () => true })
+  space.partners(['m2'])
+  space.tick(0)
+  const writers = Array.from({ length: 20 }, (_each, number) => idOf(number))
+  for (const owner of writers) {
+    const rows = [1, 2, 3].map((version) => ({ table: 'table', key: `k${version}`, version, value: new Uint8Array(15_000) }))
+    const delta = { owner, epoch: 1, from: 0, to: 3, gc: 0, max: 3, reset: false, rows }
+    space.receive('m2', { type: 'deltas', scope: 's', deltas: [delta], push: true })
+  }
+  space.write('table', 'own', Buffer.from('x'))
+  const told = new Set<string>()
+  for (let flush = 1; flush <= 60; flush++) {
+    // Between two comparisons only updates are sent.
+    const deltas = space.tick(flush).flatMap(({ message }) => (message.type === 'deltas' ? message.deltas : []))
+    if (flush === 1) t.equal(deltas[0]?.owner, 'm1', 'before twenty that were there earlier')
+    const bytes = deltas.flatMap(({ rows }) => rows).reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
+    t.ok(bytes <= 112 * 1024, `${bytes} bytes`)
+    for (const { owner } of deltas) told.add(owner)
+  }
+  t.same([...told].sort(), ['m1', ...writers].sort(), 'and everybody’s has its turn')
+})
 
 t.test('100,000 rows are taken in in chunks: no message is over its bound (moby#52661)', async (t) => {
   const pair = new GossipNet(7)
@@ -256,23 +253,20 @@ t.test('with more owners than one digest holds, comparing equals costs little an
   t.ok(pair.largestBytes <= gossipMessageMaxBytes)
 })
 
-t.test(
-  'what a holder retracts is gone everywhere; an owner that is there and still writes outbids it with all its rows',
-  async (t) => {
-    const net = netOf(5)
-    for (let key = 0; key < 3; key++) net.write(idOf(3), `k${key}`, 'v')
-    net.run(2_000)
-    net.split(new Map([[idOf(3), 1], ...[0, 1, 2, 4].map((number) => [idOf(number), 0] as const)]))
-    net.node(idOf(0)).space.retract(idOf(3))
-    t.ok(until(net, 5_000, () => [0, 1, 2, 4].every((number) => net.shown(idOf(number)) === '')) <= 1_000)
-    net.node(idOf(1)).space.retract(idOf(3))
-    net.heal()
-    t.ok(until(net, 10_000, () => net.agrees && net.shown(idOf(0)) !== '') < 10_000)
-    t.equal(net.shown(idOf(4)).split(' ').length, 3)
-  },
-)
+t.test('a retraction removes rows everywhere, and a live owner republishes them in a higher epoch', async (t) => {
+  const net = netOf(5)
+  for (let key = 0; key < 3; key++) net.write(idOf(3), `k${key}`, 'v')
+  net.run(2_000)
+  net.split(new Map([[idOf(3), 1], ...[0, 1, 2, 4].map((number) => [idOf(number), 0] as const)]))
+  net.node(idOf(0)).space.retract(idOf(3))
+  t.ok(until(net, 5_000, () => [0, 1, 2, 4].every((number) => net.shown(idOf(number)) === '')) <= 1_000)
+  net.node(idOf(1)).space.retract(idOf(3))
+  net.heal()
+  t.ok(until(net, 10_000, () => net.agrees && net.shown(idOf(0)) !== '') < 10_000)
+  t.equal(net.shown(idOf(4)).split(' ').length, 3)
+})
 
-t.test('a life that begins under the very number of a retracted one is told apart from it', async (t) => {
+t.test('a new epoch with the same number as a retracted epoch is distinguished from it', async (t) => {
   const net = netOf(4)
   net.write(idOf(3), 'k', 'before')
   net.run(1_000)
@@ -284,7 +278,7 @@ t.test('a life that begins under the very number of a retracted one is told apar
   t.ok(until(net, 10_000, () => net.agrees && net.shown(idOf(0)) === `${idOf(3)}/k=after`) <= 5_000)
 })
 
-t.test('who catches up with an owner that deletes without end gets there', async (t) => {
+t.test('a node can catch up with an owner that deletes constantly', async (t) => {
   const owner = new Keyspace('owner', 1, () => undefined)
   const holder = new Keyspace('owner', 0, () => undefined)
   const graceMs = 60_000
@@ -304,7 +298,7 @@ t.test('who catches up with an owner that deletes without end gets there', async
   t.same([...holder.rows()].map(({ key }) => key).sort(), [...owner.rows()].map(({ key }) => key).sort())
 })
 
-t.test('who was away for longer than tombstones last brings nothing back to a newcomer', async (t) => {
+t.test('a node that was away longer than tombstones last resurrects no rows on a newcomer', async (t) => {
   const at = (epoch: number): Keyspace => new Keyspace('owner', epoch, () => undefined)
   const [owner, away, newcomer] = [at(1), at(0), at(0)]
   for (const key of ['a', 'b', 'c', 'd']) owner.write('t', key, Buffer.alloc(100))

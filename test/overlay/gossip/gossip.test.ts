@@ -62,28 +62,25 @@ function counting(clock: Clock, count: () => void): Clock {
 
 const load = (gossip: Gossip) => gossip.table('managers', 'load', natural)
 
-t.test(
-  'workers tell their own rows to one manager each, and every manager knows all of them; workers hear of nobody',
-  async (t) => {
-    const w = world()
-    const managers = ['m1', 'm2', 'm3'].map((id) => w.add(id, 'holder'))
-    for (const manager of managers) manager.partners('managers', ['m1', 'm2', 'm3'])
-    const workers = Array.from({ length: 30 }, (_each, n) => w.add(`w${n}`, 'author'))
-    for (const [n, worker] of workers.entries()) {
-      worker.partners('managers', [`m${1 + (n % 3)}`])
-      load(worker).set('cpu', n)
-    }
-    w.clock.advance(3_000)
-    for (const manager of managers) {
-      t.equal([...load(manager).rows()].length, 30)
-      t.equal(load(manager).get('w7', 'cpu'), 7)
-    }
-    t.equal([...load(workers[0] as Gossip).rows()].length, 1)
-    load(workers[7] as Gossip).set('cpu', 700)
-    w.clock.advance(300)
-    t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'news within two flushes')
-  },
-)
+t.test('all managers learn the rows that each worker sends to one manager, and workers receive none', async (t) => {
+  const w = world()
+  const managers = ['m1', 'm2', 'm3'].map((id) => w.add(id, 'holder'))
+  for (const manager of managers) manager.partners('managers', ['m1', 'm2', 'm3'])
+  const workers = Array.from({ length: 30 }, (_each, n) => w.add(`w${n}`, 'author'))
+  for (const [n, worker] of workers.entries()) {
+    worker.partners('managers', [`m${1 + (n % 3)}`])
+    load(worker).set('cpu', n)
+  }
+  w.clock.advance(3_000)
+  for (const manager of managers) {
+    t.equal([...load(manager).rows()].length, 30)
+    t.equal(load(manager).get('w7', 'cpu'), 7)
+  }
+  t.equal([...load(workers[0] as Gossip).rows()].length, 1)
+  load(workers[7] as Gossip).set('cpu', 700)
+  w.clock.advance(300)
+  t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'news within two flushes')
+})
 
 t.test('a worker that moves to another manager brings its rows along, and what changed while it had none', async (t) => {
   const w = world()
@@ -104,7 +101,7 @@ t.test('a worker that moves to another manager brings its rows along, and what c
   t.equal(load(m2).get('w1', 'mem'), 3)
 })
 
-t.test('a worker that speaks of another’s rows is not heard, and none are told to it', async (t) => {
+t.test('a worker can neither send nor receive another owner’s rows', async (t) => {
   const w = world()
   const manager = w.add('m1', 'holder', (from, owner) => !from.startsWith('w') || from === owner)
   const honest = w.add('w1', 'author')
@@ -127,34 +124,31 @@ function forged(owner: string, value: number) {
   return { type: 'deltas' as const, scope: 'managers', deltas: [delta] as const, push: true }
 }
 
-t.test(
-  'watch tells what a row was and what it is now; steps between two reads are one change, and none if it came back',
-  async (t) => {
-    const w = world()
-    const gossip = w.add('a', 'holder')
-    const table = load(gossip)
-    const stop = new AbortController()
-    const watch = table.watch(stop.signal)
-    const first = watch.next()
-    table.set('k', 1)
-    t.same((await first).value, [{ owner: 'a', key: 'k', prev: undefined, next: 1 }])
-    table.delete('k')
-    table.set('k', 2)
-    table.set('other', 1)
-    table.delete('other')
-    t.same((await watch.next()).value, [{ owner: 'a', key: 'k', prev: 1, next: 2 }])
-    const quiet = watch.next()
-    table.set('k', 3)
-    table.set('k', 2)
-    table.set('j', 5)
-    t.same((await quiet).value, [{ owner: 'a', key: 'j', prev: undefined, next: 5 }])
-    const last = watch.next()
-    stop.abort()
-    t.equal((await last).done, true)
-  },
-)
+t.test('watch reports old and new values, merges intermediate changes and omits reverted changes', async (t) => {
+  const w = world()
+  const gossip = w.add('a', 'holder')
+  const table = load(gossip)
+  const stop = new AbortController()
+  const watch = table.watch(stop.signal)
+  const first = watch.next()
+  table.set('k', 1)
+  t.same((await first).value, [{ owner: 'a', key: 'k', prev: undefined, next: 1 }])
+  table.delete('k')
+  table.set('k', 2)
+  table.set('other', 1)
+  table.delete('other')
+  t.same((await watch.next()).value, [{ owner: 'a', key: 'k', prev: 1, next: 2 }])
+  const quiet = watch.next()
+  table.set('k', 3)
+  table.set('k', 2)
+  table.set('j', 5)
+  t.same((await quiet).value, [{ owner: 'a', key: 'j', prev: undefined, next: 5 }])
+  const last = watch.next()
+  stop.abort()
+  t.equal((await last).done, true)
+})
 
-t.test('rows that do not read are not shown, messages that do not decode are counted, and neither ends anything', async (t) => {
+t.test('undecodable rows are hidden and undecodable messages are counted, without a crash', async (t) => {
   const w = world()
   const gossip = w.add('a', 'holder')
   gossip.table('managers', 'names', string).set('k', 'text')
@@ -180,7 +174,7 @@ t.test('rows that do not read are not shown, messages that do not decode are cou
   t.equal(other.counters.unreadable, 2, 'a count never falls')
 })
 
-t.test('a row has an age by the clock of whoever holds it, and a hidden owner’s rows come back as they were', async (t) => {
+t.test('a row’s age uses the holder’s clock, and a hidden owner’s rows return unchanged', async (t) => {
   const w = world()
   const [a, b] = [w.add('a', 'holder'), w.add('b', 'holder')]
   a.partners('managers', ['b'])
@@ -197,26 +191,23 @@ t.test('a row has an age by the clock of whoever holds it, and a hidden owner’
   t.equal(load(b).get('a', 'cpu'), 1)
 })
 
-t.test(
-  'what others say is read with suspicion: versions out of order, rows over their bound and wild names are refused',
-  async (t) => {
-    const good = forged('w1', 1)
-    t.same(decodeGossip(encodeGossip(good)), good)
-    const [delta] = good.deltas
-    const row = delta.rows[0] as (typeof delta.rows)[0]
-    for (const bad of [
-      { ...delta, rows: [row, row] },
-      { ...delta, to: 49 },
-      { ...delta, max: 10 },
-      { ...delta, from: 60 },
-      { ...delta, reset: true, from: 3 },
-      { ...delta, rows: [{ ...row, value: new Uint8Array(16 * 1024 + 1) }] },
-      { ...delta, rows: [{ ...row, key: 'a\u0000b' }] },
-    ]) {
-      t.throws(() => decodeGossip(encodeGossip({ ...good, deltas: [bad] })), { code: 'ERR_SKEIN_BAD_MESSAGE' })
-    }
-  },
-)
+t.test('the decoder refuses unordered versions, oversized rows and invalid names', async (t) => {
+  const good = forged('w1', 1)
+  t.same(decodeGossip(encodeGossip(good)), good)
+  const [delta] = good.deltas
+  const row = delta.rows[0] as (typeof delta.rows)[0]
+  for (const bad of [
+    { ...delta, rows: [row, row] },
+    { ...delta, to: 49 },
+    { ...delta, max: 10 },
+    { ...delta, from: 60 },
+    { ...delta, reset: true, from: 3 },
+    { ...delta, rows: [{ ...row, value: new Uint8Array(16 * 1024 + 1) }] },
+    { ...delta, rows: [{ ...row, key: 'a\u0000b' }] },
+  ]) {
+    t.throws(() => decodeGossip(encodeGossip({ ...good, deltas: [bad] })), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  }
+})
 
 /** Three managers plus workers that are each linked to two managers, after gossip has converged. */
 function settled(workersTotal: number): World {
@@ -249,7 +240,7 @@ t.test(
   },
 )
 
-t.test('what is new wakes a quiet worker at once, and makes it compare itself within two seconds', async (t) => {
+t.test('an update wakes an idle worker at once and triggers a comparison within two seconds', async (t) => {
   const w = settled(30)
   const worker = w.nodes.get('worker000003') as Gossip
   load(worker).set('cpu', 99)
@@ -260,7 +251,7 @@ t.test('what is new wakes a quiet worker at once, and makes it compare itself wi
   t.ok(worker.counters.sent - pushed >= 3, 'the second push to two managers, and a comparison')
 })
 
-t.test('what a link had no room for is told as soon as it has, however quiet it was before', async (t) => {
+t.test('an update dropped by a congested link is sent as soon as there is room, even after idling', async (t) => {
   const w = settled(3)
   const worker = w.nodes.get('worker000000') as Gossip
   w.cut.add('worker000000')
@@ -272,7 +263,7 @@ t.test('what a link had no room for is told as soon as it has, however quiet it 
   t.equal(load(w.nodes.get('m1') as Gossip).get('worker000000', 'cpu'), 99)
 })
 
-t.test('of scopes that were left one number is kept, above every life there', async (t) => {
+t.test('leaving scopes keeps only one epoch, higher than all epochs used in them', async (t) => {
   const gossip = world().add('a', 'holder')
   const lifeIn = (scope: string): number => {
     gossip.join(scope, { part: 'holder' })

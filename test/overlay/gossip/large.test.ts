@@ -31,7 +31,7 @@ t.test('while a thousand owners write two rows a second each, a reader compares 
   t.ok(comparisons <= 30, `${comparisons} in a minute`)
 })
 
-t.test('a new manager is not told the same rows again and again', async (t) => {
+t.test('a new manager does not receive the same rows repeatedly', async (t) => {
   const w = new Links()
   w.add('m1', 'holder')
   const owners = ownersOf(1_000)

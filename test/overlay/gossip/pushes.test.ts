@@ -62,7 +62,7 @@ function relay() {
   }
 }
 
-t.test('of an owner that writes without pause everybody is told what is new, and not all since it began', async (t) => {
+t.test('pushes for an owner that writes constantly carry only the new rows', async (t) => {
   const r = relay()
   for (let key = 0; key < 400; key++) r.writer.write('t', `k${key}`, Buffer.from('first'))
   r.run(100)
@@ -76,7 +76,7 @@ for (const [kind, periodFlushes, partMax] of [
   ['the same rows again and again', 1, 1 / 8],
   ['new rows, which comparisons bring', 60, 1 / 2],
 ] as const)
-  t.test(`an owner that writes without bound costs a reader a part of it: ${kind}`, async (t) => {
+  t.test(`a reader receives only part of an owner’s unbounded writes: ${kind}`, async (t) => {
     const r = relay()
     r.run(20)
     r.run(600, (flush) => {

@@ -65,7 +65,7 @@ function target() {
   }
 }
 
-t.test('numbers at their end, said of a member, end no process: it begins them anew with a later start', async (t) => {
+t.test('a member whose incarnation numbers are exhausted by a forgery starts a new epoch', async (t) => {
   for (const said of [
     { incarnation: numberMax, state: 'suspect' },
     { incarnation: numberMax, profileVersion: numberMax },
@@ -85,7 +85,7 @@ t.test('numbers at their end, said of a member, end no process: it begins them a
   t.equal(core.member(victim)?.epoch, 1, 'past the last one there is none')
 })
 
-t.test('who is said over and over to have started again goes on, and answers once a second', async (t) => {
+t.test('a member that keeps receiving forged later epochs of itself survives and refutes once a second', async (t) => {
   const { core, hear, run } = target()
   for (let round = 0; round < 100; round++) {
     hear({ type: 'gossip' }, [record(victim, { epoch: 1_000 + round * 10 })])
@@ -125,7 +125,7 @@ t.test('members that were made up are bounded in number', async (t) => {
   t.equal(core.members().length, 32_768)
 })
 
-t.test('asked ten thousand times for one member in one packet, it answers once', async (t) => {
+t.test('a pull that names one member ten thousand times gets one record', async (t) => {
   const { hear, sent } = target()
   const before = sent.length
   hear({ type: 'pull', ids: new Array<NodeId>(7_000).fill(victim) })
@@ -133,7 +133,7 @@ t.test('asked ten thousand times for one member in one packet, it answers once',
   t.equal(shared.length, 1)
 })
 
-t.test('far-off coordinates are refused, and no number of them moves us where our own would be', async (t) => {
+t.test('out-of-range coordinates are refused, and our own coordinate stays in range', async (t) => {
   const ack = (value: number): SwimMessage => ({
     type: 'ack',
     seq: 1,
@@ -156,7 +156,7 @@ t.test('far-off coordinates are refused, and no number of them moves us where ou
   t.doesNotThrow(() => decodePacket(encodePacket(packet(victim, said))))
 })
 
-t.test('an address that is none is refused with its packet', async (t) => {
+t.test('a packet with an invalid address is refused', async (t) => {
   for (const address of [' ', 'nowhere', 'a b:1', '127.0.0.1:99999', 'http://x:1']) {
     const { profile } = record(thief)
     const bytes = encodePacket(packet(victim, { type: 'gossip' }, [record(thief, { profile: { ...profile, address } as never })]))
@@ -164,7 +164,7 @@ t.test('an address that is none is refused with its packet', async (t) => {
   }
 })
 
-t.test('an address that is no text is refused with its packet: passed on it would be longer than may be read', async (t) => {
+t.test('a packet with an address in invalid UTF-8 is refused, because relaying would enlarge it', async (t) => {
   const { profile } = record(thief)
   const address = `${'x'.repeat(200)}:1`
   const bytes = Buffer.from(
@@ -175,7 +175,7 @@ t.test('an address that is no text is refused with its packet: passed on it woul
   t.throws(() => decodePacket(bytes), { code: 'ERR_SKEIN_BAD_MESSAGE' })
 })
 
-t.test('what nobody asked for, and more than was asked for, is not looked into', async (t) => {
+t.test('unsolicited and excess briefs are ignored', async (t) => {
   const size = 1_000
   const one = new Lonely(size)
   const all = { type: 'briefs', count: 1, buckets: [0], briefs: [] } as const
@@ -189,7 +189,7 @@ t.test('what nobody asked for, and more than was asked for, is not looked into',
   t.equal(given(), 0, 'and not much later')
 })
 
-t.test('pings that show nothing but that they differ are not answered with old news for ever', async (t) => {
+t.test('pings with a differing digest are not answered with old rumours forever', async (t) => {
   const one = new Lonely(20)
   const told = (): number => {
     let records = 0
@@ -214,7 +214,7 @@ t.test('packets of members that nobody knows leave nothing behind', async (t) =>
   t.equal(one.core.heardMs(nodeId(2)), 0)
 })
 
-t.test('what a member changes of itself is heard also where a lie has used its numbers up', async (t) => {
+t.test('a profile change spreads even after a forgery exhausted the incarnation numbers', async (t) => {
   const { core, hear, run, sent } = target()
   hear({ type: 'gossip' }, [record(victim, { incarnation: numberMax - 1, state: 'suspect', profile: undefined })])
   run(1_000)
@@ -230,7 +230,7 @@ t.test('what a member changes of itself is heard also where a lie has used its n
   )
 })
 
-t.test('a liar with the testimony of others kills nobody for long: all are alive again when it falls silent', async (t) => {
+t.test('all members recover from forged accusations once the forger stops', async (t) => {
   const sim = new OverlaySim({ members: 16, seed: 3 })
   sim.run(2_000)
   const liar = 4
@@ -300,7 +300,7 @@ function wild(random: Random): Packet {
   }
 }
 
-t.test('20,000 packets of nonsense in good form: a member goes on, and all it says can be read', async (t) => {
+t.test('a member survives 20,000 well-formed random packets and sends only valid packets', async (t) => {
   const random = seededRandom(Number(process.env.SKEIN_FUZZ_SEED ?? 7))
   const options = resolveSwimOptions()
   let core = new SwimCore({ id: victim, epoch: 1, address: '10.0.0.1:7946', options, random })

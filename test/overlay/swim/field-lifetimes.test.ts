@@ -78,7 +78,7 @@ t.test('memberlist#311, libnetwork#2256: all members restart at once and are one
   )
 })
 
-t.test('probes of a process that was gone accuse nobody of the one that was started in its place', async (t) => {
+t.test('probes of a dead process do not count against its replacement', async (t) => {
   for (let seed = 1; seed <= 5; seed++) {
     const sim = new OverlaySim({ members: 30, seed })
     sim.run(2500)
@@ -241,24 +241,21 @@ t.test('a process that comes and goes is degraded for others while it does', asy
   t.equal(sim.core(0).member(sim.idOf(2))?.state, 'alive')
 })
 
-t.test(
-  'two processes under one id: the one that was started first says so and claims a later start; the links sort it out',
-  async (t) => {
-    const sim = new OverlaySim({ members: 5, seed: 24 })
-    sim.run(2000)
-    const packet = {
-      to: sim.idOf(1),
-      from: sim.idOf(0),
-      epoch: 1,
-      incarnation: 1,
-      message: { type: 'gossip' } as const,
-      records: [{ ...sim.core(0).record(sim.idOf(1)), epoch: 2 } as never],
-    }
-    const effects = sim.core(1).receive(sim.nowMs, packet, 'datagram')
-    t.match(effects, [{ type: 'outbid', epoch: 2 }])
-    t.match(sim.core(1).member(sim.idOf(1)), { state: 'alive', epoch: 3 })
-  },
-)
+t.test('when two processes share an id, the older process reports it and claims a higher epoch', async (t) => {
+  const sim = new OverlaySim({ members: 5, seed: 24 })
+  sim.run(2000)
+  const packet = {
+    to: sim.idOf(1),
+    from: sim.idOf(0),
+    epoch: 1,
+    incarnation: 1,
+    message: { type: 'gossip' } as const,
+    records: [{ ...sim.core(0).record(sim.idOf(1)), epoch: 2 } as never],
+  }
+  const effects = sim.core(1).receive(sim.nowMs, packet, 'datagram')
+  t.match(effects, [{ type: 'outbid', epoch: 2 }])
+  t.match(sim.core(1).member(sim.idOf(1)), { state: 'alive', epoch: 3 })
+})
 
 /** The last `hidden` members refuse every dial and receive no datagrams. Records all events of the first 90 seconds. */
 function formBehindNat(members: number, hidden: number, seed: number): { sim: OverlaySim; seen: ReturnType<typeof newsOf> } {
@@ -306,7 +303,7 @@ t.test(
   },
 )
 
-t.test('half of a group that forms is behind NAT: each finds that no datagram passes before others give it up', async (t) => {
+t.test('when half of a new group is behind NAT, each member detects blocked datagrams before it is declared dead', async (t) => {
   const members = 40
   for (const seed of [104, 111, 115]) {
     const { seen } = formBehindNat(members, members / 2, seed)
@@ -318,15 +315,12 @@ t.test('half of a group that forms is behind NAT: each finds that no datagram pa
   }
 })
 
-t.test(
-  'where no datagram passes, a machine lost before anybody else had a link to it is missed by the one that let it in',
-  async (t) => {
-    const members = 20
-    const sim = new OverlaySim({ members, seed: 1, begin: 'cold', swim: { lanes: 'stream' } })
-    for (let index = 1; index < members; index++) sim.after(100 * index, () => sim.connect(index, 0))
-    sim.run(2200)
-    sim.powerOff(10)
-    const tookMs = sim.runUntil(() => sim.live().every((at) => sim.core(at).member(sim.idOf(10))?.state === 'dead'), 60_000)
-    t.ok(tookMs !== undefined && tookMs < 40_000, `known to all after ${tookMs} ms`)
-  },
-)
+t.test('without datagrams, a seed detects the loss of a newcomer that had no other link', async (t) => {
+  const members = 20
+  const sim = new OverlaySim({ members, seed: 1, begin: 'cold', swim: { lanes: 'stream' } })
+  for (let index = 1; index < members; index++) sim.after(100 * index, () => sim.connect(index, 0))
+  sim.run(2200)
+  sim.powerOff(10)
+  const tookMs = sim.runUntil(() => sim.live().every((at) => sim.core(at).member(sim.idOf(10))?.state === 'dead'), 60_000)
+  t.ok(tookMs !== undefined && tookMs < 40_000, `known to all after ${tookMs} ms`)
+})

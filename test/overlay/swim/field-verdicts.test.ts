@@ -43,7 +43,7 @@ t.test('moby#26946: where no datagram passes at all, members watch over links an
   t.ok(silentMs !== undefined, 'also one whose machine is silent')
 })
 
-t.test('consul#5928: one who hears nobody accuses everybody, and nobody dies of it', async (t) => {
+t.test('consul#5928: a member that receives nothing accuses all others, and none is declared dead', async (t) => {
   const sim = new OverlaySim({ members: 20, seed: 3 })
   for (const index of others(sim, 6)) sim.network.cut(index, 6)
   const news = newsOf(sim, () => sim.run(60_000))
@@ -65,7 +65,7 @@ t.test('consul#1212, serf#269, scylla#5677: a member that reads slowly is not de
   }
 })
 
-t.test('members that were overloaded, and read 33 packets a second again, are soon in peace: it brings them two', async (t) => {
+t.test('overloaded members recover soon once they read 33 packets a second, since idle traffic is two', async (t) => {
   for (const [members, slow, seeds, withinMs] of [
     [20, 3, 5, 60_000],
     [20, 5, 5, 60_000],
@@ -132,36 +132,33 @@ t.test(
   },
 )
 
-t.test(
-  'members that never get through what they have to read are held for as long as a pause is borne, and take nobody with them',
-  async (t) => {
-    for (const slow of [1, 5])
-      for (let seed = 1; seed <= 3; seed++) {
-        const sim = new OverlaySim({ members: 20, seed })
-        sim.run(2000)
-        const news = newsOf(sim, () => {
-          for (let index = 0; index < slow; index++) sim.slow(index, [100, 2000])
-          sim.run(sim.options.pauseToleranceMs)
-        })
-        const died = (): unknown => news.filter(({ type }) => type === 'failed')
-        t.strictSame(died(), [], `${slow} slow, seed ${seed}: while a pause is borne`)
-        sim.run(90_000)
-        t.ok(
-          Array.from({ length: slow }, (_, index) => index).every((index) =>
-            news.some(({ type, subject }) => type === 'failed' && subject === index),
-          ),
-          `${slow} slow, seed ${seed}: and no longer`,
-        )
-        t.strictSame(
-          news.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
-          [],
-          `${slow} slow, seed ${seed}: nothing is said of the others`,
-        )
-      }
-  },
-)
+t.test('permanently overloaded members last for the pause tolerance and get no other member declared dead', async (t) => {
+  for (const slow of [1, 5])
+    for (let seed = 1; seed <= 3; seed++) {
+      const sim = new OverlaySim({ members: 20, seed })
+      sim.run(2000)
+      const news = newsOf(sim, () => {
+        for (let index = 0; index < slow; index++) sim.slow(index, [100, 2000])
+        sim.run(sim.options.pauseToleranceMs)
+      })
+      const died = (): unknown => news.filter(({ type }) => type === 'failed')
+      t.strictSame(died(), [], `${slow} slow, seed ${seed}: while a pause is borne`)
+      sim.run(90_000)
+      t.ok(
+        Array.from({ length: slow }, (_, index) => index).every((index) =>
+          news.some(({ type, subject }) => type === 'failed' && subject === index),
+        ),
+        `${slow} slow, seed ${seed}: and no longer`,
+      )
+      t.strictSame(
+        news.filter(({ type, subject }) => subject >= slow && type !== 'updated'),
+        [],
+        `${slow} slow, seed ${seed}: nothing is said of the others`,
+      )
+    }
+})
 
-t.test('T10: whoever stands still itself, for two to twenty seconds, accuses nobody when it goes on', async (t) => {
+t.test('T10: a member that stalls for two to twenty seconds accuses nobody when it resumes', async (t) => {
   for (const pausedMs of [2000, 7000, 20_000]) {
     const sim = new OverlaySim({ members: 12, seed: 5 + pausedMs })
     sim.run(2000)
@@ -179,36 +176,33 @@ t.test('T10: whoever stands still itself, for two to twenty seconds, accuses nob
   }
 })
 
-t.test(
-  'who stood still between a ping and asking others for help gives them the time that is left, and that is some',
-  async (t) => {
-    const options = resolveSwimOptions()
-    const ids = ['self00000000', 'one000000000', 'two000000000', 'three0000000'] as NodeId[]
-    const records = ids.map((id): MemberRecord => {
-      const profile = { version: 1, address: `${id}:1`, lanes: 'both' as const, meta: new Uint8Array() }
-      return { id, epoch: 1, incarnation: 1, state: 'alive', profileVersion: 1, profile, accusations: [] }
-    })
-    const [self] = ids as [NodeId]
-    const core = new SwimCore({
-      id: self,
-      epoch: 1,
-      address: 'self:1',
-      options,
-      random: seededRandom(1),
-      roster: new Roster(records),
-    })
-    core.start(0)
-    const sent = (effects: readonly Effect[]): Packet['message'][] =>
-      effects.flatMap((effect) => (effect.type === 'send' ? [effect.packet.message] : []))
-    // No peer answers. The member runs on time until its first ping, then stalls for far longer than a probe lasts.
-    while (!sent(core.tick(core.wakeAtMs)).some(({ type }) => type === 'ping'));
-    core.tick(core.wakeAtMs + 20_000)
-    let asked: Packet['message'][] = []
-    while (asked.length === 0) asked = sent(core.tick(core.wakeAtMs)).filter(({ type }) => type === 'ping-req')
-    for (const message of asked)
-      t.ok(message.type === 'ping-req' && message.remainingMs > 0 && message.remainingMs <= 1000, JSON.stringify(message))
-  },
-)
+t.test('a member that stalls after a ping still leaves its relays time to answer', async (t) => {
+  const options = resolveSwimOptions()
+  const ids = ['self00000000', 'one000000000', 'two000000000', 'three0000000'] as NodeId[]
+  const records = ids.map((id): MemberRecord => {
+    const profile = { version: 1, address: `${id}:1`, lanes: 'both' as const, meta: new Uint8Array() }
+    return { id, epoch: 1, incarnation: 1, state: 'alive', profileVersion: 1, profile, accusations: [] }
+  })
+  const [self] = ids as [NodeId]
+  const core = new SwimCore({
+    id: self,
+    epoch: 1,
+    address: 'self:1',
+    options,
+    random: seededRandom(1),
+    roster: new Roster(records),
+  })
+  core.start(0)
+  const sent = (effects: readonly Effect[]): Packet['message'][] =>
+    effects.flatMap((effect) => (effect.type === 'send' ? [effect.packet.message] : []))
+  // No peer answers. The member runs on time until its first ping, then stalls for far longer than a probe lasts.
+  while (!sent(core.tick(core.wakeAtMs)).some(({ type }) => type === 'ping'));
+  core.tick(core.wakeAtMs + 20_000)
+  let asked: Packet['message'][] = []
+  while (asked.length === 0) asked = sent(core.tick(core.wakeAtMs)).filter(({ type }) => type === 'ping-req')
+  for (const message of asked)
+    t.ok(message.type === 'ping-req' && message.remainingMs > 0 && message.remainingMs <= 1000, JSON.stringify(message))
+})
 
 t.test('a stopped process is degraded for others within seconds, and alive again when it goes on', async (t) => {
   const sim = new OverlaySim({ members: 10, seed: 6 })
@@ -263,23 +257,20 @@ t.test('moby#36311: four seconds without any network of one member are over two 
   }
 })
 
-t.test(
-  'alertmanager#1909: of two members, each has only its own word; a lost machine is found out, loss alone kills nobody',
-  async (t) => {
-    const peace = keepPeace({ members: 2, seed: 8, conditions: { lossRate: 0.2 } }, 600_000)
-    t.equal(peace.falseDead, 0)
-    const sim = new OverlaySim({ members: 2, seed: 9 })
-    sim.run(2000)
-    sim.powerOff(1)
-    const silentMs = sim.runUntil(() => sim.core(0).member(sim.idOf(1))?.state === 'dead', 20_000)
-    t.ok(silentMs !== undefined && silentMs > 4000, `silent: after ${silentMs} ms`)
-    const crash = new OverlaySim({ members: 2, seed: 9 })
-    crash.run(2000)
-    crash.kill(1)
-    const refusedMs = crash.runUntil(() => crash.core(0).member(crash.idOf(1))?.state === 'dead', 20_000)
-    t.ok(refusedMs !== undefined && refusedMs <= 2000, `refused: after ${refusedMs} ms`)
-  },
-)
+t.test('alertmanager#1909: a group of two detects a lost machine and tolerates packet loss', async (t) => {
+  const peace = keepPeace({ members: 2, seed: 8, conditions: { lossRate: 0.2 } }, 600_000)
+  t.equal(peace.falseDead, 0)
+  const sim = new OverlaySim({ members: 2, seed: 9 })
+  sim.run(2000)
+  sim.powerOff(1)
+  const silentMs = sim.runUntil(() => sim.core(0).member(sim.idOf(1))?.state === 'dead', 20_000)
+  t.ok(silentMs !== undefined && silentMs > 4000, `silent: after ${silentMs} ms`)
+  const crash = new OverlaySim({ members: 2, seed: 9 })
+  crash.run(2000)
+  crash.kill(1)
+  const refusedMs = crash.runUntil(() => crash.core(0).member(crash.idOf(1))?.state === 'dead', 20_000)
+  t.ok(refusedMs !== undefined && refusedMs <= 2000, `refused: after ${refusedMs} ms`)
+})
 
 t.test('serf#627: a member whose own network fails accuses nobody, and nobody holds it dead', async (t) => {
   for (let seed = 10; seed < 15; seed++) {
@@ -333,7 +324,7 @@ t.test('scylla#16410: across a continent (150 ± 20 ms, 2 % loss) nobody flaps',
   t.equal(peace.suspicions, 0)
 })
 
-t.test('neo4j#5667: who is dead or suspect itself accuses nobody', async (t) => {
+t.test('neo4j#5667: accusations by dead or suspect members do not count', async (t) => {
   const sim = new OverlaySim({ members: 8, seed: 21 })
   sim.run(2000)
   for (const index of [1, 2, 3]) sim.powerOff(index)
@@ -360,7 +351,7 @@ t.test('neo4j#5667: who is dead or suspect itself accuses nobody', async (t) => 
   )
 })
 
-t.test('whoever wakes while it suspects a member begins that suspicion anew, once, and comes to the same end', async (t) => {
+t.test('a member that wakes from sleep restarts an open suspicion once and reaches the same verdict', async (t) => {
   const sim = new OverlaySim({ members: 5, seed: 25 })
   sim.run(2000)
   for (const index of [0, 1, 2, 3]) sim.network.cut(4, index) // silent to all, so that it is suspected for a while
@@ -386,23 +377,20 @@ t.test('T9: members that stop for up to 25 s, over and over, are never declared 
   }
 })
 
-t.test(
-  'where a whole host dies process by process, accusers who are dead themselves keep nobody suspected for ever',
-  async (t) => {
-    for (const seed of [13, 14]) {
-      const sim = new OverlaySim({ members: 18, seed })
-      sim.run(3000)
-      const host = Array.from({ length: 13 }, (_, index) => index)
-      for (const index of host) {
-        sim.kill(index)
-        sim.run(10)
-      }
-      for (const index of host) sim.powerOff(index)
-      const isSettled = (): boolean => sim.live().every((index) => sim.core(index).hereCount === 5)
-      t.ok(sim.runUntil(isSettled, 60_000) !== undefined, `seed ${seed}`)
+t.test('when a host dies process by process, dead accusers do not keep a suspicion open forever', async (t) => {
+  for (const seed of [13, 14]) {
+    const sim = new OverlaySim({ members: 18, seed })
+    sim.run(3000)
+    const host = Array.from({ length: 13 }, (_, index) => index)
+    for (const index of host) {
+      sim.kill(index)
+      sim.run(10)
     }
-  },
-)
+    for (const index of host) sim.powerOff(index)
+    const isSettled = (): boolean => sim.live().every((index) => sim.core(index).hereCount === 5)
+    t.ok(sim.runUntil(isSettled, 60_000) !== undefined, `seed ${seed}`)
+  }
+})
 
 t.test('a lone member that sleeps a hundred times is woken no more often than before', async (t) => {
   const options = resolveSwimOptions()

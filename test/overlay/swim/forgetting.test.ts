@@ -4,7 +4,7 @@ import { resolveSwimOptions } from '../../../lib/overlay/swim/index.js'
 import { OverlaySim } from '../../../lib/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of } from './lonely.js'
 
-t.test('who forgets somebody gone is not given it back by those who still remember, whenever each was started', async (t) => {
+t.test('an expired tombstone is not restored by members that still hold it', async (t) => {
   const sim = new OverlaySim({ members: 6, seed: 21, swim: { tombstoneMs: 40_000 } })
   const others = [0, 1, 2, 3, 4]
   // Each member prunes on its own schedule.
@@ -32,27 +32,18 @@ t.test('who forgets somebody gone is not given it back by those who still rememb
   t.equal(new Set(others.map((index) => sim.core(index).digest)).size, 1)
 })
 
-t.test(
-  'comparing tables tells of a death to who holds the dead to be here, and of nobody gone to who never knew it',
-  async (t) => {
-    const one = new Lonely(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
-    const briefs = [
-      alive(1),
-      alive(2),
-      { ...alive(4), state: 'dead' as const },
-      { ...alive(5), state: 'left' as const },
-      alive(6),
-    ]
-    one.ask(2)
-    const sent = one.receive(2, { type: 'briefs', count: 1, buckets: [0], briefs })
-    t.strictSame(
-      of(sent, 'pull').flatMap(({ message }) => message.ids),
-      [nodeId(4), nodeId(6)],
-      'asked for: who died unheard of, and who came',
-    )
-    t.strictSame(of(sent, 'share'), [], 'nothing given: whom they lack is gone')
-  },
-)
+t.test('anti-entropy sends a death only to members that still consider the dead member present', async (t) => {
+  const one = new Lonely(4, resolveSwimOptions(), [{ ...alive(3), state: 'dead' }])
+  const briefs = [alive(1), alive(2), { ...alive(4), state: 'dead' as const }, { ...alive(5), state: 'left' as const }, alive(6)]
+  one.ask(2)
+  const sent = one.receive(2, { type: 'briefs', count: 1, buckets: [0], briefs })
+  t.strictSame(
+    of(sent, 'pull').flatMap(({ message }) => message.ids),
+    [nodeId(4), nodeId(6)],
+    'asked for: who died unheard of, and who came',
+  )
+  t.strictSame(of(sent, 'share'), [], 'nothing given: whom they lack is gone')
+})
 
 t.test('tables that differ in the dead alone are the same', async (t) => {
   const [one, other] = [new Lonely(4), new Lonely(4, resolveSwimOptions(), [{ ...alive(9), state: 'dead' }])]
@@ -61,7 +52,7 @@ t.test('tables that differ in the dead alone are the same', async (t) => {
   t.strictSame(of(one.receive(2, { type: 'ping', seq: 1, digest: other.core.digest }), 'sync'), [])
 })
 
-t.test('the dead of a former life are forgotten too', async (t) => {
+t.test('tombstones from a previous run expire too', async (t) => {
   const one = new Lonely(10, resolveSwimOptions({ tombstoneMs: 5_000 }), [
     { ...alive(5), state: 'dead' },
     { ...alive(6), state: 'left' },

@@ -74,13 +74,13 @@ t.test('while no packet is lost the first wave reaches everyone: no seed takes m
   }
 })
 
-t.test('news does not wait for the round of the news before it', async (t) => {
+t.test('an update does not wait for the previous update’s round', async (t) => {
   // The process returns just after the rumour of its death has spread.
   const took = seeds.map((seed) => restartOne({ members: 100, seed }) ?? Number.POSITIVE_INFINITY)
   t.ok(Math.max(...took) <= 100, `taken by all after ${took.join(', ')} ms`)
 })
 
-t.test('a member that has news two hundred times a second does not make packets of all of it', async (t) => {
+t.test('two hundred updates a second are batched into fewer packets', async (t) => {
   const sim = new OverlaySim({ members: 30, seed: 1 })
   sim.run(1000)
   const before = sim.sent.packets
@@ -110,7 +110,7 @@ const allKnow =
   (among: readonly number[] = sim.live()): boolean =>
     among.every((index) => sim.core(index).hereCount === count)
 
-t.test('while a group forms, news of who came goes round in few packets; of one that comes later all know at once', async (t) => {
+t.test('joins are batched while a group forms, and a later join spreads at once', async (t) => {
   const members = 100
   for (const seed of [1, 2, 3]) {
     const sim = new OverlaySim({ members, seed, begin: 'cold' })
@@ -164,50 +164,44 @@ t.test('newcomers whose introduction is lost, or whose host stands still, are kn
   }
 })
 
-t.test('a group that grows past what one member can tell goes on by rumours', async (t) => {
+t.test('a group that outgrows direct introductions switches to rumours', async (t) => {
   const sim = new OverlaySim({ members: 300, seed: 1, begin: 'cold' })
   gather(sim, 300, { hosts: 1, everyMs: 20 })
   const tookMs = sim.runUntil(() => allKnow(sim, 300)(), 20_000)
   t.ok((tookMs ?? 1e9) <= 5000, `all know each other ${tookMs} ms after the last came`)
 })
 
-t.test(
-  'whom chance left out of much news at once asks for it when the news ceases, not when the next ping shows it',
-  async (t) => {
-    for (const seed of seeds) {
-      const restartMs = restartAll({ members: 100, seed }, 1000) ?? Number.POSITIVE_INFINITY
-      t.ok(restartMs <= 600, `seed ${seed}: after all restarted, one group again in ${restartMs} ms`)
-    }
-    const meetMs = healPartition({ members: 100, seed: 1 }, 40_000) ?? Number.POSITIVE_INFINITY
-    t.ok(meetMs <= 600, `halves that meet are one group in ${meetMs} ms`)
-  },
-)
+t.test('a member that missed part of a burst syncs when the burst ends, before the next ping', async (t) => {
+  for (const seed of seeds) {
+    const restartMs = restartAll({ members: 100, seed }, 1000) ?? Number.POSITIVE_INFINITY
+    t.ok(restartMs <= 600, `seed ${seed}: after all restarted, one group again in ${restartMs} ms`)
+  }
+  const meetMs = healPartition({ members: 100, seed: 1 }, 40_000) ?? Number.POSITIVE_INFINITY
+  t.ok(meetMs <= 600, `halves that meet are one group in ${meetMs} ms`)
+})
 
-t.test(
-  'when much news has ceased two are asked, and others until nothing new comes of it; little news asks nobody',
-  async (t) => {
-    const core = startedCore(50)
-    const restarted = (from: number, to: number): MemberRecord[] =>
-      Array.from({ length: to - from }, (_, at) => record(from + at, { epoch: 2 }))
-    const asked = (untilMs: number): number =>
-      sent(
-        elapse(core, untilMs).map(({ effect }) => effect),
-        'sync',
-      ).length
-    core.receive(10, packet(2, { type: 'gossip' }, restarted(3, 10)), 'datagram')
-    t.equal(asked(200), 0, 'seven restarts')
-    core.receive(200, packet(2, { type: 'gossip' }, restarted(10, 20)), 'datagram')
-    t.equal(asked(260), 0, 'it may go on')
-    core.receive(260, packet(2, { type: 'gossip' }, restarted(20, 30)), 'datagram')
-    t.equal(asked(329), 0, 'more comes in')
-    t.equal(asked(345), 2, 'it has ceased')
-    core.receive(350, packet(2, { type: 'share' }, restarted(30, 32)), 'datagram')
-    t.equal(asked(500), 2, 'the answers had more: others are asked')
-    t.equal(asked(900), 0, 'those knew no more')
-  },
-)
+t.test('a burst triggers syncs with two members at a time until nothing changes, and a few updates trigger none', async (t) => {
+  const core = startedCore(50)
+  const restarted = (from: number, to: number): MemberRecord[] =>
+    Array.from({ length: to - from }, (_, at) => record(from + at, { epoch: 2 }))
+  const asked = (untilMs: number): number =>
+    sent(
+      elapse(core, untilMs).map(({ effect }) => effect),
+      'sync',
+    ).length
+  core.receive(10, packet(2, { type: 'gossip' }, restarted(3, 10)), 'datagram')
+  t.equal(asked(200), 0, 'seven restarts')
+  core.receive(200, packet(2, { type: 'gossip' }, restarted(10, 20)), 'datagram')
+  t.equal(asked(260), 0, 'it may go on')
+  core.receive(260, packet(2, { type: 'gossip' }, restarted(20, 30)), 'datagram')
+  t.equal(asked(329), 0, 'more comes in')
+  t.equal(asked(345), 2, 'it has ceased')
+  core.receive(350, packet(2, { type: 'share' }, restarted(30, 32)), 'datagram')
+  t.equal(asked(500), 2, 'the answers had more: others are asked')
+  t.equal(asked(900), 0, 'those knew no more')
+})
 
-t.test('whoever shows that it missed the last news is told at once, and only what still holds', async (t) => {
+t.test('a member whose digest differs is sent the recent rumours that are still current', async (t) => {
   const core = startedCore(5)
   core.receive(10, packet(2, { type: 'gossip' }, [record(3, { state: 'left', incarnation: 2, profile: undefined })]), 'datagram')
   core.receive(
@@ -249,7 +243,7 @@ t.test('whoever shows that it missed the last news is told at once, and only wha
   )
 })
 
-t.test('who was cut off for a moment, or for long, brings nobody to hold his own neighbours dead', async (t) => {
+t.test('a member returning from a partition of any length makes no member declare its neighbours dead', async (t) => {
   for (const apartMs of [16_000, 20_000, 32_000]) {
     for (const seed of seeds.slice(0, 5)) {
       const sim = new OverlaySim({ members: 40, seed })
@@ -281,7 +275,7 @@ t.test('a farewell to the only other member is not forgotten by the housekeeping
   t.strictSame(heard, ['left'])
 })
 
-t.test('a stranger is asked once for what it says of itself, however many packets it sends meanwhile', async (t) => {
+t.test('an unknown sender’s record is pulled once, however many packets it sends meanwhile', async (t) => {
   const core = startedCore(5)
   const asked = (atMs: number): number => sent(core.receive(atMs, packet(9, { type: 'gossip' }), 'datagram'), 'pull').length
   t.strictSame([10, 11, 50, 159].map(asked), [1, 0, 0, 0])

@@ -17,7 +17,7 @@ t.test('a firewall that closed during a partition does not keep the two sides ap
   }
 })
 
-t.test('two that are started again one after the other, of which one only dials out, find each other', async (t) => {
+t.test('two members restarted in turn find each other, although one only dials out', async (t) => {
   const sim = new OverlaySim({ members: 2, seed: 1 })
   sim.hide(1)
   sim.filterDatagrams(1)
@@ -50,7 +50,7 @@ t.test('a row of neighbours that only dial out is suspected by nobody while all 
   }
 })
 
-t.test('who is left alone does not take it for a firewall that its last datagram was not answered', async (t) => {
+t.test('the last remaining member does not mistake an unanswered datagram for a firewall', async (t) => {
   const sim = new OverlaySim({ members: 2, seed: 1 })
   sim.run(5_000)
   sim.filterDatagrams(0)

@@ -59,7 +59,7 @@ t.test('the end of a suspicion, case by case', async (t) => {
   for (const [name, change, atMs] of table) t.equal(deadAtMs({ ...facts, ...change }, options), atMs, name)
 })
 
-t.test('testimony merges to the same in any order, and twice is once', async (t) => {
+t.test('merging accusations is independent of order and idempotent', async (t) => {
   const accusation = fc.record(
     {
       by: fc.integer({ min: 1, max: 9 }).map(nodeId),
@@ -115,7 +115,7 @@ t.test('rumours: our own first, then the least told, the living before the dead;
   t.equal(rumours.size, 1, 'the newer word replaces the older')
 })
 
-t.test('rumours are kept up to a bound; past it the most told makes room for the new', async (t) => {
+t.test('at the rumour limit the most-sent rumour is evicted', async (t) => {
   const rumours = new Rumours(nodeId(1))
   rumours.add(record(1, { profile: undefined }))
   const short = (number: number): MemberRecord => record(number, { profile: undefined })
@@ -194,7 +194,7 @@ t.test('timers that are cancelled long before they are due do not pile up', asyn
   t.equal(timers.nextMs, 1000)
 })
 
-t.test('a table on a roster holds, counts and sums up the same as one that was filled', async (t) => {
+t.test('a table built on a roster has the same records, counts and digest as a table filled directly', async (t) => {
   const change = fc.record({
     number: fc.integer({ min: 1, max: 30 }),
     incarnation: fc.integer({ min: 1, max: 4 }),
@@ -262,7 +262,7 @@ t.test('coordinates learn the round trips of a plane', async (t) => {
   t.ok((errors[errors.length >> 1] as number) < 0.1, `median error ${errors[errors.length >> 1]}`)
 })
 
-t.test('who accuses five of the living in a minute is not listened to for a minute', async (t) => {
+t.test('a member that accuses five live members in a minute is ignored for a minute', async (t) => {
   const credibility = new Credibility()
   for (let subject = 1; subject <= 4; subject++) credibility.refuted(nodeId(9), nodeId(subject), 1000)
   credibility.refuted(nodeId(9), nodeId(1), 1000)
@@ -286,26 +286,23 @@ t.test('a member that failed five times in a row is damped until its penalty has
   t.notOk(damper.isDamped(nodeId(1), 90_000))
 })
 
-t.test(
-  'of more testimony than is kept, that of the living stays; among believed ones the order of merging makes no difference',
-  async (t) => {
-    const by = (number: number, saw: Accusation['saw'] = 'silent'): Accusation => ({ by: nodeId(number), saw })
-    const dead = [1, 2, 3, 4, 5].map((number) => by(number, 'refused'))
-    const lives = (id: NodeId): boolean => id > nodeId(5)
-    t.equal(mergeAccusations(dead, [by(9)]), dead)
-    const one = mergeAccusations(dead, [by(9)], lives)
-    t.ok(one.length === 5 && one.some((each) => each.by === nodeId(9)))
-    t.equal(mergeAccusations(one, dead, lives), one, 'the dead do not come back')
-    const both = mergeAccusations(one, [by(8)], lives)
-    t.strictSame(
-      both.filter((each) => lives(each.by)),
-      [by(8), by(9)],
-    )
-    t.strictSame(mergeAccusations(mergeAccusations(dead, [by(8)], lives), [by(9)], lives), both)
-  },
-)
+t.test('accusations by live members survive the limit, and credible accusations merge in any order', async (t) => {
+  const by = (number: number, saw: Accusation['saw'] = 'silent'): Accusation => ({ by: nodeId(number), saw })
+  const dead = [1, 2, 3, 4, 5].map((number) => by(number, 'refused'))
+  const lives = (id: NodeId): boolean => id > nodeId(5)
+  t.equal(mergeAccusations(dead, [by(9)]), dead)
+  const one = mergeAccusations(dead, [by(9)], lives)
+  t.ok(one.length === 5 && one.some((each) => each.by === nodeId(9)))
+  t.equal(mergeAccusations(one, dead, lives), one, 'the dead do not come back')
+  const both = mergeAccusations(one, [by(8)], lives)
+  t.strictSame(
+    both.filter((each) => lives(each.by)),
+    [by(8), by(9)],
+  )
+  t.strictSame(mergeAccusations(mergeAccusations(dead, [by(8)], lives), [by(9)], lives), both)
+})
 
-t.test('who is gone for a day is kept no longer, however often a peer starts meanwhile', async (t) => {
+t.test('a tombstone expires after a day, however often the peer restarts', async (t) => {
   const dayMs = 86_400_000
   let kept = dated(snapshotOf([record(1), record(2, { state: 'dead' }), record(3, { state: 'left' })]), new Map(), 1_000)
   for (let hour = 1; hour < 24; hour++) {
@@ -320,7 +317,7 @@ t.test('who is gone for a day is kept no longer, however often a peer starts mea
   t.strictSame(readSnapshot(decode(encode(kept), 100_000)), kept)
 })
 
-t.test('a snapshot is plain data and starts a table that sums up the same, suspicions aside', async (t) => {
+t.test('a snapshot is plain data and restores a table with the same digest, without suspicions', async (t) => {
   const members = [record(1), record(2, { state: 'dead' }), record(3, { state: 'suspect' })]
   const snapshot = snapshotOf(members)
   t.strictSame(
@@ -349,52 +346,46 @@ t.test('meta over 512 bytes is refused', async (t) => {
   t.throws(() => core.update(0, { meta: new Uint8Array(513) }), { code: 'ERR_SKEIN_TOO_LARGE' })
 })
 
-t.test(
-  'in a group of more than all neighbours links wait until arrivals cease, and in a group that never rests at most thirty seconds',
-  async (t) => {
-    const core = new SwimCore({ id: nodeId(0), epoch: 1, address: 'a:1', options, random: seededRandom(1) })
-    const announced: { atMs: number; peers: number[] }[] = []
-    const take = (atMs: number, effects: ReturnType<SwimCore['tick']>): void => {
-      for (const effect of effects)
-        if (effect.type === 'neighbours') announced.push({ atMs, peers: effect.peers.map(({ id }) => Number.parseInt(id, 36)) })
-    }
-    const arrive = (atMs: number, number: number): void => {
-      const from = nodeId(number)
-      const message = { type: 'gossip' } as const
-      take(
-        atMs,
-        core.receive(atMs, { from, to: nodeId(0), epoch: 1, incarnation: 1, message, records: [record(number)] }, 'link'),
-      )
-    }
-    const runTo = (endMs: number): void => {
-      while (core.wakeAtMs <= endMs) take(core.wakeAtMs, core.tick(core.wakeAtMs))
-    }
-    take(0, core.start(0))
-    // Ids descend, so that each new member lands between us and our previous neighbours.
-    for (let index = 0; index < 20; index++) {
-      runTo(index * 300)
-      arrive(index * 300, 100 - index)
-    }
-    runTo(12_000)
-    const few = [0, 1, 2, 3, 4].map((index) => ({
-      atMs: index * 300,
-      peers: [100, 99, 98, 97, 96].slice(0, index + 1).reverse(),
-    }))
-    t.strictSame(announced.splice(0, 5), few, 'while all are neighbours, at once')
-    t.strictSame(announced, [{ atMs: 19 * 300 + 2_500, peers: [81, 82, 83, 84, 85] }], 'then once, when nobody came for a while')
-    announced.length = 0
-    for (let index = 0; index < 80; index++) {
-      runTo(20_000 + index * 400)
-      arrive(20_000 + index * 400, 80 - index)
-    }
-    t.strictSame(
-      announced.map(({ atMs }) => atMs),
-      [50_000],
-    )
-  },
-)
+t.test('in a larger group, links to neighbours wait until joins stop, for at most thirty seconds', async (t) => {
+  const core = new SwimCore({ id: nodeId(0), epoch: 1, address: 'a:1', options, random: seededRandom(1) })
+  const announced: { atMs: number; peers: number[] }[] = []
+  const take = (atMs: number, effects: ReturnType<SwimCore['tick']>): void => {
+    for (const effect of effects)
+      if (effect.type === 'neighbours') announced.push({ atMs, peers: effect.peers.map(({ id }) => Number.parseInt(id, 36)) })
+  }
+  const arrive = (atMs: number, number: number): void => {
+    const from = nodeId(number)
+    const message = { type: 'gossip' } as const
+    take(atMs, core.receive(atMs, { from, to: nodeId(0), epoch: 1, incarnation: 1, message, records: [record(number)] }, 'link'))
+  }
+  const runTo = (endMs: number): void => {
+    while (core.wakeAtMs <= endMs) take(core.wakeAtMs, core.tick(core.wakeAtMs))
+  }
+  take(0, core.start(0))
+  // Ids descend, so that each new member lands between us and our previous neighbours.
+  for (let index = 0; index < 20; index++) {
+    runTo(index * 300)
+    arrive(index * 300, 100 - index)
+  }
+  runTo(12_000)
+  const few = [0, 1, 2, 3, 4].map((index) => ({
+    atMs: index * 300,
+    peers: [100, 99, 98, 97, 96].slice(0, index + 1).reverse(),
+  }))
+  t.strictSame(announced.splice(0, 5), few, 'while all are neighbours, at once')
+  t.strictSame(announced, [{ atMs: 19 * 300 + 2_500, peers: [81, 82, 83, 84, 85] }], 'then once, when nobody came for a while')
+  announced.length = 0
+  for (let index = 0; index < 80; index++) {
+    runTo(20_000 + index * 400)
+    arrive(20_000 + index * 400, 80 - index)
+  }
+  t.strictSame(
+    announced.map(({ atMs }) => atMs),
+    [50_000],
+  )
+})
 
-t.test('who hears of many by one message links to its neighbours among all of them, not to those it read first', async (t) => {
+t.test('a member picks its neighbours only after processing all records of a message', async (t) => {
   const core = new SwimCore({ id: nodeId(0), epoch: 1, address: 'a:1', options, random: seededRandom(1) })
   const announced: string[][] = []
   const take = (effects: ReturnType<SwimCore['tick']>): void => {

@@ -26,59 +26,53 @@ t.test('compound messages: what is new rides on the pings and acks that go anywa
   )
 })
 
-t.test(
-  'ring observers: whoever accuses tells the neighbours of the accused in the same moment, with its testimony',
-  async (t) => {
+t.test('ring observers: an accuser sends its accusation to the suspect’s neighbours at once', async (t) => {
+  const one = new Lonely(40)
+  let [sent, accused] = [[] as ReturnType<Lonely['pass']>, 0]
+  while (accused === 0) {
+    sent = one.pass(1)
+    accused = Number(one.core.members().find(({ state }) => state === 'suspect')?.id ?? 0)
+  }
+  const told = of(sent, 'gossip').filter(({ records }) =>
+    records.some(({ id, state }) => Number(id) === accused && state === 'suspect'),
+  )
+  const around = [-5, -4, -3, -2, -1, 1, 2, 3, 4, 5]
+    .map((step) => ((accused - 1 + step + 40) % 40) + 1)
+    .filter((each) => each !== 1)
+  const heard = new Set(told.map(({ to }) => Number(to)))
+  t.strictSame(
+    around.filter((each) => !heard.has(each)),
+    [],
+    `those around ${accused}`,
+  )
+  t.ok(told[0]?.records.some(({ accusations }) => accusations.some(({ by }) => by === nodeId(1))))
+})
+
+t.test('ring observers: a member probes an accused successor at once, and other suspects in their turn', async (t) => {
+  for (const [accused, isWatched] of [
+    [2, true],
+    [6, true],
+    [7, false],
+    [30, false],
+  ] as const) {
     const one = new Lonely(40)
-    let [sent, accused] = [[] as ReturnType<Lonely['pass']>, 0]
-    while (accused === 0) {
-      sent = one.pass(1)
-      accused = Number(one.core.members().find(({ state }) => state === 'suspect')?.id ?? 0)
-    }
-    const told = of(sent, 'gossip').filter(({ records }) =>
-      records.some(({ id, state }) => Number(id) === accused && state === 'suspect'),
+    const sent = one.receive(20, { type: 'gossip' }, [suspect(accused, 'silent', 20)])
+    t.equal(
+      of(sent, 'ping').some(({ to }) => to === nodeId(accused)),
+      isWatched,
+      `member ${accused}`,
     )
-    const around = [-5, -4, -3, -2, -1, 1, 2, 3, 4, 5]
-      .map((step) => ((accused - 1 + step + 40) % 40) + 1)
-      .filter((each) => each !== 1)
-    const heard = new Set(told.map(({ to }) => Number(to)))
-    t.strictSame(
-      around.filter((each) => !heard.has(each)),
-      [],
-      `those around ${accused}`,
-    )
-    t.ok(told[0]?.records.some(({ accusations }) => accusations.some(({ by }) => by === nodeId(1))))
-  },
-)
+  }
+})
 
-t.test(
-  'ring observers: a member that hears one after it on the ring accused asks it at once; of others it waits for its turn',
-  async (t) => {
-    for (const [accused, isWatched] of [
-      [2, true],
-      [6, true],
-      [7, false],
-      [30, false],
-    ] as const) {
-      const one = new Lonely(40)
-      const sent = one.receive(20, { type: 'gossip' }, [suspect(accused, 'silent', 20)])
-      t.equal(
-        of(sent, 'ping').some(({ to }) => to === nodeId(accused)),
-        isWatched,
-        `member ${accused}`,
-      )
-    }
-  },
-)
-
-t.test('a member that stood still takes itself for slow', async (t) => {
+t.test('a stall worsens a member’s health score', async (t) => {
   const one = new Lonely(10)
   t.equal(one.core.healthScore, 0)
   one.stall(3_000)
   t.equal(one.core.healthScore, 1)
 })
 
-t.test('what begins right after a jump of the clock begins then, and does not wait for the jump again', async (t) => {
+t.test('a timer started right after a clock jump is not delayed by the jump', async (t) => {
   const one = new Lonely(2)
   one.nowMs += 3_600_000
   one.evidence(nodeId(2), 'reset') // before the next tick
@@ -113,7 +107,7 @@ t.test('neo4j#5667: accusers who are suspected themselves take nobody down; othe
   }
 })
 
-t.test('consul#5928: an accuser whom five objected to is no second witness for a minute', async (t) => {
+t.test('consul#5928: an accuser refuted by five members does not count as a witness for a minute', async (t) => {
   for (const [wrong, state] of [
     [[2, 3, 4, 5, 6], 'suspect'],
     [[2, 3, 4, 5], 'dead'],
@@ -142,7 +136,7 @@ t.test('serf#627: when it is our own network that fails, silence is held against
   t.ok(suspected('silent') > 0, 'silence of others is')
 })
 
-t.test('a death that comes with much else that is old is believed from its witnesses, and as long as nobody rises', async (t) => {
+t.test('a witnessed death in a bulk sync is accepted unless a dead member has returned', async (t) => {
   const dead = (...by: readonly number[]): MemberRecord => ({ ...suspect(20, 'silent', ...by), state: 'dead' })
   const much = Array.from({ length: 10 }, (_, at): MemberRecord => ({ ...alive(21 + at), profile: undefined }))
   const isAsked = (sent: ReturnType<Lonely['receive']>): boolean => of(sent, 'ping').some(({ to }) => to === nodeId(20))
@@ -177,40 +171,37 @@ t.test('a death that comes with much else that is old is believed from its witne
   t.equal(restarted.stateOf(20), 'dead', 'a new process where one had died is no reunion')
 })
 
-t.test(
-  'anti-entropy: however large the group and few the buckets that are asked for, each is told whole, in packets that fit',
-  async (t) => {
-    const size = 3_000
-    for (const asked of [1, 16, 256]) {
-      const one = new Lonely(size)
-      const answer = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(asked) }), 'briefs')
-      t.ok(Math.max(...answer.map(packetBytes)) <= 1_200, 'no packet is too long')
-      const told = new Set<NodeId>()
-      for (const { message } of answer) {
-        const { count, buckets, briefs } = message
-        t.ok(briefs.every(({ id }) => buckets.includes(bucketOf(id, count))))
-        for (const { id } of briefs) told.add(id)
-      }
-      t.equal(told.size, size, `${asked} asked for`)
-
-      // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
-      const newcomer = new Lonely(1)
-      const [wanted, given] = [new Set<NodeId>(), new Set<NodeId>()]
-      newcomer.receive(2, { type: 'gossip' }, [alive(2)])
-      newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
-      newcomer.ask(2)
-      for (const { message } of answer)
-        for (const packet of newcomer.receive(2, message)) {
-          if (packet.message.type === 'pull') for (const id of packet.message.ids) wanted.add(id)
-          if (packet.message.type === 'share') for (const { id } of packet.records) given.add(id)
-        }
-      t.equal(wanted.size, size - 2)
-      t.strictSame([...given], [nodeId(size + 1)])
+t.test('anti-entropy: every bucket is sent complete and within the packet limit, at any group size', async (t) => {
+  const size = 3_000
+  for (const asked of [1, 16, 256]) {
+    const one = new Lonely(size)
+    const answer = of(one.receive(2, { type: 'sync', buckets: new Uint32Array(asked) }), 'briefs')
+    t.ok(Math.max(...answer.map(packetBytes)) <= 1_200, 'no packet is too long')
+    const told = new Set<NodeId>()
+    for (const { message } of answer) {
+      const { count, buckets, briefs } = message
+      t.ok(briefs.every(({ id }) => buckets.includes(bucketOf(id, count))))
+      for (const { id } of briefs) told.add(id)
     }
-  },
-)
+    t.equal(told.size, size, `${asked} asked for`)
 
-t.test('anti-entropy: halves that meet do not tell each other whom they held dead; they ask those', async (t) => {
+    // The receiver pulls the records it lacks and sends those the peer lacks, which here is only its own.
+    const newcomer = new Lonely(1)
+    const [wanted, given] = [new Set<NodeId>(), new Set<NodeId>()]
+    newcomer.receive(2, { type: 'gossip' }, [alive(2)])
+    newcomer.receive(2, { type: 'gossip' }, [alive(size + 1)])
+    newcomer.ask(2)
+    for (const { message } of answer)
+      for (const packet of newcomer.receive(2, message)) {
+        if (packet.message.type === 'pull') for (const id of packet.message.ids) wanted.add(id)
+        if (packet.message.type === 'share') for (const { id } of packet.records) given.add(id)
+      }
+    t.equal(wanted.size, size - 2)
+    t.strictSame([...given], [nodeId(size + 1)])
+  }
+})
+
+t.test('anti-entropy: after a partition the sides probe the accused instead of exchanging verdicts', async (t) => {
   const dead = (number: number): MemberRecord => ({ ...suspect(number, 'silent', 8, 9), state: 'dead' })
   // They hold 20 dead that we hold alive, and 25 alive that we hold dead.
   const briefs = Array.from({ length: 40 }, (_, at) => (at + 1 === 20 ? { ...alive(20), state: 'dead' as const } : alive(at + 1)))
@@ -236,7 +227,7 @@ t.test('anti-entropy: halves that meet do not tell each other whom they held dea
   }
 })
 
-t.test('anti-entropy: who learns a little all the time asks all the same, for what it does not learn', async (t) => {
+t.test('anti-entropy: a steady trickle of updates does not postpone a sync forever', async (t) => {
   const one = new Lonely(200)
   one.pass(1_000)
   let asked = 0
@@ -251,7 +242,7 @@ t.test('anti-entropy: who learns a little all the time asks all the same, for wh
   t.ok(asked >= 1 && asked <= 4, `${asked} times in six seconds`)
 })
 
-t.test('rumours are not told to those who perhaps hear nothing any more, unless there is nobody else', async (t) => {
+t.test('rumours go to suspects only if no other member is available', async (t) => {
   const others = [4, 5, 6] // the successors that it observes
   const one = new Lonely(40)
   one.receive(
@@ -287,22 +278,19 @@ t.test('a neighbour that starts again at another address before anybody missed i
   t.same(one.neighbours, ['h2:1', 'elsewhere:1', 'there:1'])
 })
 
-t.test(
-  'who is asked to ping for another and cannot says so at once, and a busy relay is free again within ten seconds',
-  async (t) => {
-    const one = new Lonely(10)
-    const ask = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<Lonely['receive']> =>
-      one.receive(2, { type: 'ping-req', seq, target, remainingMs })
-    const nacks = (sent: ReturnType<typeof ask>): number[] => of(sent, 'nack').map(({ message }) => message.seq)
-    t.same(nacks(ask(1, nodeId(99))), [1], 'nobody it knows')
-    for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(ask(seq, nodeId(3))), [])
-    t.same(nacks(ask(5_000, nodeId(3))), [5_000], 'too much asked')
-    one.pass(10_000)
-    t.same(nacks(ask(5_001, nodeId(3))), [], 'it pings')
-  },
-)
+t.test('a relay that cannot ping sends a nack at once, and a busy relay is free within ten seconds', async (t) => {
+  const one = new Lonely(10)
+  const ask = (seq: number, target: NodeId, remainingMs = 65_535): ReturnType<Lonely['receive']> =>
+    one.receive(2, { type: 'ping-req', seq, target, remainingMs })
+  const nacks = (sent: ReturnType<typeof ask>): number[] => of(sent, 'nack').map(({ message }) => message.seq)
+  t.same(nacks(ask(1, nodeId(99))), [1], 'nobody it knows')
+  for (let seq = 2; seq < 2 + 1_024; seq++) t.same(nacks(ask(seq, nodeId(3))), [])
+  t.same(nacks(ask(5_000, nodeId(3))), [5_000], 'too much asked')
+  one.pass(10_000)
+  t.same(nacks(ask(5_001, nodeId(3))), [], 'it pings')
+})
 
-t.test('a refusal counts from who was let in before, and beside one who was', async (t) => {
+t.test('a refusal counts only if this member or another accuser could connect before', async (t) => {
   const refusedBy = (...by: readonly number[]): Lonely => {
     const one = new Lonely(40)
     if (by.length > 0) one.receive(8, { type: 'gossip' }, [suspect(2, 'refused', ...by)])
@@ -335,14 +323,11 @@ t.test('a member whose machine takes connections is asked once more before it is
   t.equal(one.core.member(peer)?.state, 'degraded', 'and is, when it does not answer that either')
 })
 
-t.test(
-  'a host that no route leads to any more, or whose name went with it, is missed: relays that answer show that our own network works',
-  async (t) => {
-    const one = new Lonely(10)
-    for (let ms = 0; ms < 10_000; ms++) {
-      for (const { to, message } of of(one.pass(1), 'ping-req')) one.receive(Number(to), { type: 'nack', seq: message.seq })
-      for (const peer of one.triages.splice(0)) one.evidence(peer, 'local')
-    }
-    t.ok(one.core.members().some(({ state }) => state === 'suspect'))
-  },
-)
+t.test('an unroutable or unresolvable host is suspected when relays show that our network works', async (t) => {
+  const one = new Lonely(10)
+  for (let ms = 0; ms < 10_000; ms++) {
+    for (const { to, message } of of(one.pass(1), 'ping-req')) one.receive(Number(to), { type: 'nack', seq: message.seq })
+    for (const peer of one.triages.splice(0)) one.evidence(peer, 'local')
+  }
+  t.ok(one.core.members().some(({ state }) => state === 'suspect'))
+})

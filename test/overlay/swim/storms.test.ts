@@ -13,70 +13,64 @@ import {
 import { OverlaySim } from '../../../lib/sim/overlay/index.js'
 import { alive, Lonely, nodeId, of, suspect } from './lonely.js'
 
-t.test(
-  'consul#9927, #14200: of thousands of deaths at once no more is kept than the bound, all is told by and by, and a leave goes first',
-  async (t) => {
-    const size = 3_000
-    const one = new Lonely(size)
-    for (let from = 21; from <= size; from += 20) {
-      const dead = Array.from(
-        { length: Math.min(20, size + 1 - from) },
-        (_, at): MemberRecord => ({ ...suspect(from + at, 'silent', 3, 4), state: 'dead' }),
-      )
-      one.receive(2, { type: 'gossip' }, dead)
-    }
-    t.equal(one.core.members().filter(({ state }) => state === 'dead').length, size - 20)
-    t.equal(one.core.load.rumours, 2_048)
-    one.receive(3, { type: 'gossip' }, [{ ...alive(5), incarnation: 2, state: 'left', profile: undefined }])
-    const next = of(one.pass(250), 'gossip')
-    t.ok(
-      next.some(({ records }) => records.some(({ id, state }) => id === nodeId(5) && state === 'left')),
-      'before thousands that came earlier',
+t.test('consul#9927, #14200: rumours of thousands of deaths stay bounded and drain, and a leave goes first', async (t) => {
+  const size = 3_000
+  const one = new Lonely(size)
+  for (let from = 21; from <= size; from += 20) {
+    const dead = Array.from(
+      { length: Math.min(20, size + 1 - from) },
+      (_, at): MemberRecord => ({ ...suspect(from + at, 'silent', 3, 4), state: 'dead' }),
     )
-    one.pass(60_000)
-    const givenUpSince = 20 - 1 - one.core.hereCount // member 5 left
-    t.ok(one.core.load.rumours <= givenUpSince, 'none of them waits any more')
-    // No peer ever answers this member.
-    one.pass(300_000)
-    t.equal(one.core.hereCount, 1)
-    t.equal(one.core.load.rumours, 0, 'with nobody to tell nothing waits')
-  },
-)
+    one.receive(2, { type: 'gossip' }, dead)
+  }
+  t.equal(one.core.members().filter(({ state }) => state === 'dead').length, size - 20)
+  t.equal(one.core.load.rumours, 2_048)
+  one.receive(3, { type: 'gossip' }, [{ ...alive(5), incarnation: 2, state: 'left', profile: undefined }])
+  const next = of(one.pass(250), 'gossip')
+  t.ok(
+    next.some(({ records }) => records.some(({ id, state }) => id === nodeId(5) && state === 'left')),
+    'before thousands that came earlier',
+  )
+  one.pass(60_000)
+  const givenUpSince = 20 - 1 - one.core.hereCount // member 5 left
+  t.ok(one.core.load.rumours <= givenUpSince, 'none of them waits any more')
+  // No peer ever answers this member.
+  one.pass(300_000)
+  t.equal(one.core.hereCount, 1)
+  t.equal(one.core.load.rumours, 0, 'with nobody to tell nothing waits')
+})
 
-t.test(
-  'serf#606, consul#8343: a farewell that comes again, and a second one of the same member, set nobody in motion for long',
-  async (t) => {
-    const sim = new OverlaySim({ members: 30, seed: 2 })
-    sim.run(2_000)
-    const rumours = (): number => sim.live().reduce((sum, index) => sum + sim.core(index).load.rumours, 0)
-    sim.command(3, (core, nowMs) => core.leave(nowMs))
-    sim.run(1_000)
-    sim.kill(3)
-    sim.run(10_000)
-    t.equal(rumours(), 0, 'it has gone round')
-    const farewell = sim.core(0).record(sim.idOf(3)) as MemberRecord
-    t.equal(farewell.state, 'left')
-    const tellAll = (record: MemberRecord): void => {
-      for (const index of sim.live()) {
-        const packet = {
-          to: sim.idOf(index),
-          from: sim.idOf(index === 0 ? 1 : 0),
-          epoch: 1,
-          incarnation: 1,
-          message: { type: 'gossip' },
-          records: [record],
-        } as const
-        sim.command(index, (core, nowMs) => core.receive(nowMs, packet, 'datagram'))
-      }
+t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting traffic', async (t) => {
+  const sim = new OverlaySim({ members: 30, seed: 2 })
+  sim.run(2_000)
+  const rumours = (): number => sim.live().reduce((sum, index) => sum + sim.core(index).load.rumours, 0)
+  sim.command(3, (core, nowMs) => core.leave(nowMs))
+  sim.run(1_000)
+  sim.kill(3)
+  sim.run(10_000)
+  t.equal(rumours(), 0, 'it has gone round')
+  const farewell = sim.core(0).record(sim.idOf(3)) as MemberRecord
+  t.equal(farewell.state, 'left')
+  const tellAll = (record: MemberRecord): void => {
+    for (const index of sim.live()) {
+      const packet = {
+        to: sim.idOf(index),
+        from: sim.idOf(index === 0 ? 1 : 0),
+        epoch: 1,
+        incarnation: 1,
+        message: { type: 'gossip' },
+        records: [record],
+      } as const
+      sim.command(index, (core, nowMs) => core.receive(nowMs, packet, 'datagram'))
     }
-    tellAll(farewell)
-    t.equal(rumours(), 0, 'the same again is no news')
-    tellAll({ ...farewell, incarnation: farewell.incarnation + 1 })
-    t.equal(rumours(), 29, 'another one is, once')
-    sim.run(10_000)
-    t.equal(rumours(), 0)
-  },
-)
+  }
+  tellAll(farewell)
+  t.equal(rumours(), 0, 'the same again is no news')
+  tellAll({ ...farewell, incarnation: farewell.incarnation + 1 })
+  t.equal(rumours(), 29, 'another one is, once')
+  sim.run(10_000)
+  t.equal(rumours(), 0)
+})
 
 t.test('serf#78: rumours do not pile up where there is nobody to tell', async (t) => {
   const sim = new OverlaySim({ members: 1, seed: 12 })
@@ -131,7 +125,7 @@ t.test(
   },
 )
 
-t.test('who asks for a little without end is given it, and takes nothing of what the others are answered from', async (t) => {
+t.test('endless small requests are answered without using the budget reserved for others', async (t) => {
   const { core, idAt } = crowd()
   core.start(0)
   for (const at of [1, 2]) core.evidence(0, idAt(at), 'linked')
@@ -147,7 +141,7 @@ t.test('who asks for a little without end is given it, and takes nothing of what
   t.ok(hear(0, 2, everything) > 3_000 * 21, 'another one is answered at once')
 })
 
-t.test('dskit#192, #525: among 3,000 members of whom none answers, what is under way at once stays small', async (t) => {
+t.test('dskit#192, #525: pending work stays small when none of 3,000 members answers', async (t) => {
   const { core } = crowd()
   const dials: number[] = []
   const [sent, seen]: [number[], string[]] = [[], []]

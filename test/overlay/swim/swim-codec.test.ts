@@ -136,7 +136,7 @@ t.test('a count that promises more than follows allocates nothing', async (t) =>
   t.throws(() => decodePacket(pull), { code: 'ERR_SKEIN_BAD_MESSAGE', message: /swim\.ids: expected at most 0 items/ })
 })
 
-t.test('the word on a member weighs 21 bytes: 55 of them go round in one packet', async (t) => {
+t.test('a record without a profile takes 21 bytes, so 55 fit one packet', async (t) => {
   const short: MemberRecord = {
     id: 'abcdefghijkl' as NodeId,
     epoch: 3,

@@ -113,7 +113,7 @@ for (const datagrams of ['udp', 'none'] as const) {
       )
     })
 
-    t.test('who leaves is known to have left, and was not suspected', async (t) => {
+    t.test('a member that leaves is recorded as left and never suspected', async (t) => {
       const gone = second.runner.leave()
       const others = members.all.filter((each) => each !== second)
       await members.until(() => others.every(({ runner }) => runner.member(second.node)?.state === 'left'))
@@ -123,7 +123,7 @@ for (const datagrams of ['udp', 'none'] as const) {
       t.notOk(left.some(({ type, member }) => member.id === second.node && (type === 'failed' || type === 'suspect')))
     })
 
-    t.test('whose links break and whose port refuses is dead for all', async (t) => {
+    t.test('a member whose links break and whose port refuses is declared dead by all', async (t) => {
       third.runner.stop()
       await third.pool.stop()
       const others = members.all.filter((each) => each !== second && each !== third)
@@ -172,7 +172,7 @@ function alone(clock: ManualClock) {
   return { runner, sent, kept, receive: (node: string, bytes: Uint8Array) => listeners[0]?.({ node }, bytes) }
 }
 
-t.test('bytes that are no packet, and packets of somebody else than the link proved, are counted and dropped', async (t) => {
+t.test('malformed packets and packets with a forged sender are counted and dropped', async (t) => {
   const { runner, receive } = alone(new ManualClock())
   runner.start()
   receive('other0000000', Buffer.from('nonsense'))

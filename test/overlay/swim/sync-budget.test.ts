@@ -16,7 +16,7 @@ function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number
   return may
 }
 
-t.test('whoever asks now and then waits a second and for one answer to each of the others, however much they ask', (t) => {
+t.test('an occasional requester waits at most a second plus one reply to each other requester', (t) => {
   const world = fc.record({
     greedy: fc.integer({ min: 1, max: 30 }),
     greedyBytes: fc.integer({ min: 10_000, max: megabyte }),
@@ -48,7 +48,7 @@ t.test('whoever asks now and then waits a second and for one answer to each of t
   t.end()
 })
 
-t.test('nothing of what there is to give is lost: alone or in a crowd, askers get all of it', (t) => {
+t.test('the whole budget is used, with one requester or many', (t) => {
   for (const askers of [1, 2, 50, 3_000]) {
     const budget = new SyncBudget()
     let bytes = 0
@@ -61,7 +61,7 @@ t.test('nothing of what there is to give is lost: alone or in a crowd, askers ge
   t.end()
 })
 
-t.test('one that has had everything waits behind one that had nothing', (t) => {
+t.test('a heavily served requester waits behind a requester that got nothing', (t) => {
   const budget = new SyncBudget()
   const [first, second] = [idOf(1), idOf(2)]
   let given = 0

@@ -121,19 +121,16 @@ t.test('T5: a fifth of all machines at once', async (t) => {
   t.ok(median(runs.map((run) => run.allMs)) <= 11_000, `all known after ${runs.map((run) => run.allMs).join(', ')} ms`)
 })
 
-t.test(
-  'T5: of a fifth that falls silent at once none is found late, also where those who would watch it are gone too',
-  async (t) => {
-    // Without probing silent relays these cases took 15.2 and 14.1 s. Random probes reached the last of the adjacent dead after
-    // 11 s.
-    for (const seed of [6, 9]) {
-      const { allMs } = detectDeath({ members: 100, seed }, 'machine', 0.2)
-      t.ok((allMs ?? Number.POSITIVE_INFINITY) <= 11_000, `seed ${seed}: all known after ${allMs} ms`)
-    }
-  },
-)
+t.test('T5: when a fifth of the members fail at once, all are detected in time, even without their observers', async (t) => {
+  // Without probing silent relays these cases took 15.2 and 14.1 s. Random probes reached the last of the adjacent dead after
+  // 11 s.
+  for (const seed of [6, 9]) {
+    const { allMs } = detectDeath({ members: 100, seed }, 'machine', 0.2)
+    t.ok((allMs ?? Number.POSITIVE_INFINITY) <= 11_000, `seed ${seed}: all known after ${allMs} ms`)
+  }
+})
 
-t.test('T6, T7: news reach all, also where a fifth of all packets is lost', async (t) => {
+t.test('T6, T7: updates reach all members, even with 20% packet loss', async (t) => {
   for (const [members, lossRate, barMs] of [
     [3, 0, 200],
     [100, 0, 900],
@@ -164,21 +161,18 @@ t.test('T10: ten of a hundred whose loops stall for 2 to 20 s, over and over, ac
   t.equal(peace.suspicions, 0)
 })
 
-t.test(
-  'T11, T12: peace costs at most three packets and 350 bytes a second, among three members and among a thousand',
-  async (t) => {
-    for (const [members, durationMs] of [
-      [3, 60_000],
-      [100, 60_000],
-      [1000, 10_000],
-    ] as const) {
-      const peace = keepPeace({ members, seed: 4 }, durationMs)
-      t.ok(peace.packetsPerSecond <= 3, `${members}: ${peace.packetsPerSecond} packets`)
-      t.ok(peace.bytesPerSecond <= 350, `${members}: ${peace.bytesPerSecond} bytes`)
-      t.equal(peace.suspicions, 0)
-    }
-  },
-)
+t.test('T11, T12: an idle member costs at most three packets and 350 bytes a second, in groups of 3 and 1,000', async (t) => {
+  for (const [members, durationMs] of [
+    [3, 60_000],
+    [100, 60_000],
+    [1000, 10_000],
+  ] as const) {
+    const peace = keepPeace({ members, seed: 4 }, durationMs)
+    t.ok(peace.packetsPerSecond <= 3, `${members}: ${peace.packetsPerSecond} packets`)
+    t.ok(peace.bytesPerSecond <= 350, `${members}: ${peace.bytesPerSecond} bytes`)
+    t.equal(peace.suspicions, 0)
+  }
+})
 
 t.test('T13: a member wakes and reads as seldom among a thousand as among a hundred', async (t) => {
   /** Calls into the core per member and second. */
@@ -211,7 +205,7 @@ t.test('T13: a member wakes and reads as seldom among a thousand as among a hund
   }
 })
 
-t.test('halves that begin apart know what a partition leaves them, and meet again like others', async (t) => {
+t.test('halves that start apart have the state that a partition leaves, and merge normally', async (t) => {
   for (const members of [3, 50]) {
     const lived = new OverlaySim({ members, seed: 5 })
     lived.run(2000)

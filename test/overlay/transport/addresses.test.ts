@@ -21,7 +21,7 @@ for (const text of [
   'user@host:1',
   'http://a:1',
 ]) {
-  t.test(`"${text}" is no address, and the message says what is`, async (t) => {
+  t.test(`"${text}" is refused with a message that gives the expected format`, async (t) => {
     t.throws(() => parseListen(text), {
       code: 'ERR_SKEIN_INVALID_OPTION',
       detail: { option: 'listen', got: text },
@@ -40,7 +40,7 @@ const interfaces = [
   { address: '2001:db8::1', family: 'IPv6', internal: false },
   { address: '10.0.0.7', family: 'IPv4', internal: false },
 ]
-t.test('what is advertised is the wish, else the bound address, else an outside address of this machine', async (t) => {
+t.test('the advertised address is the option, else the bound address, else an external address', async (t) => {
   t.equal(addressToAdvertise('127.0.0.1:7000', undefined, interfaces), '127.0.0.1:7000')
   t.equal(addressToAdvertise('0.0.0.0:7000', undefined, interfaces), '10.0.0.7:7000')
   t.equal(addressToAdvertise('[::]:7000', undefined, interfaces.slice(0, 3)), '[2001:db8::1]:7000')

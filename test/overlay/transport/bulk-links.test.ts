@@ -4,7 +4,7 @@ import { eventOf, makeHost, networks, Pools } from './support.js'
 
 for (const network of networks()) {
   t.test(network.name, async (t) => {
-    t.test('what is called in bulk has a link of its own, which takes the place of none', async (t) => {
+    t.test('bulk calls use a separate link that replaces no other link', async (t) => {
       const pools = new Pools(t, network)
       const seen: unknown[] = []
       const serverHost = makeHost({
@@ -37,7 +37,7 @@ for (const network of networks()) {
       t.equal(await client.callBulk(serverHost.node, 'raft.snapshot', new Uint8Array(5)), 5, 'it does not need the first')
     })
 
-    t.test('a peer that dialled us has no address we know: what is called in bulk shares its link', async (t) => {
+    t.test('bulk calls to a peer without a known address use its main link', async (t) => {
       const pools = new Pools(t, network)
       const [serverHost, clientHost] = [makeHost(), makeHost({ handlers: { 'raft.snapshot': async () => 'here' } })]
       const server = await pools.listen('server', serverHost)

@@ -19,7 +19,7 @@ t.test('the first link of a node, and another one of the same process, are alway
   t.equal(doubles.judge('n', 'a', link('a'), 0), undefined)
 })
 
-t.test('who answers keeps its place, however often another one tries', async (t) => {
+t.test('a process that answers probes keeps its link, however often a duplicate dials', async (t) => {
   const doubles = new Doubles()
   const older = link('a')
   t.match(doubles.judge('n', 'b', older, 100), { code: 'ERR_SKEIN_BUSY' })

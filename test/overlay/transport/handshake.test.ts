@@ -155,7 +155,7 @@ for (const [words, dialler, acceptor, atDialler, atAcceptor] of wrong) {
   })
 }
 
-t.test('what ends a peer is believed of a manager alone; others say no more than that this dial failed', async (t) => {
+t.test('only a manager’s refusal can be fatal, and other refusals fail only the dial', async (t) => {
   const said = (identify: Self['identify'], refusal: SkeinError) =>
     shake(self({ identify }), acceptorSelf({ admit: () => refusal })).dialler
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
@@ -172,7 +172,7 @@ t.test('what ends a peer is believed of a manager alone; others say no more than
   t.match(said(worker, busy), { error: { code: 'ERR_SKEIN_BUSY' } })
 })
 
-t.test('of its own key a node believes that another process runs with it, and not that it was removed', async (t) => {
+t.test('a holder of a node’s own key can report a duplicate but not a removal', async (t) => {
   const double = new SkeinError('ERR_SKEIN_ALREADY_EXISTS', 'another process runs as this node', { kind: 'node', name: a })
   for (const role of ['worker', 'manager'] as const) {
     const stolen = (refusal: SkeinError) =>
@@ -182,7 +182,7 @@ t.test('of its own key a node believes that another process runs with it, and no
   }
 })
 
-t.test('a node that is met where another one was meant is no link, but a manager’s refusal counts there too', async (t) => {
+t.test('an unexpected node gets no link, but an unexpected manager’s refusal still counts', async (t) => {
   const meant = 'cccccccccccc'
   t.match(shake(self({ meant }), acceptorSelf()).dialler, {
     error: { code: 'ERR_SKEIN_UNREACHABLE', message: `there:1 is where ${b} lives now, not ${meant}` },
@@ -191,7 +191,7 @@ t.test('a node that is met where another one was meant is no link, but a manager
   t.match(shake(self({ meant: b }), acceptorSelf()).dialler, { type: 'established' })
 })
 
-t.test('an older key of its own node says nothing to a manager', async (t) => {
+t.test('a manager does not trust an older key of its own node', async (t) => {
   const old = (): Identity => ({ ...manager(a), role: 'worker' })
   const { dialler } = shake(self({ identify: old }), acceptorSelf({ admit: () => removed }))
   t.match(dialler, { error: { code: 'ERR_SKEIN_UNREACHABLE' } })
@@ -200,7 +200,7 @@ t.test('an older key of its own node says nothing to a manager', async (t) => {
   })
 })
 
-t.test('a refusal brings the chain that proves who says it, and not to a stranger', async (t) => {
+t.test('a refusal carries a certificate chain, except to unauthenticated peers', async (t) => {
   const chains: (readonly Uint8Array[])[] = []
   const identify = (chain: readonly Uint8Array[]): Identity => {
     chains.push(chain)

@@ -134,7 +134,7 @@ t.test('a new address does not wait for a dial to the old one, and that one is n
   t.equal(clock.pending, 0)
 })
 
-t.test('who is refused for good asks rarely; a key that is not on record yet soon is', async (t) => {
+t.test('a permanent refusal is retried rarely, and a refusal of an unknown key soon', async (t) => {
   for (const [reason, times] of [
     ['unknown-root', [0, 1000, 2000]],
     ['retired-root', [0, 100, 300, 700, 1500]],

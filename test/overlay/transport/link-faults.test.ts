@@ -20,7 +20,7 @@ const authority = await TestAuthority.make()
 const server = authority.credentials('manager', 'servingnode0')
 const client = authority.credentials('worker', 'diallingnode')
 
-t.test('without a fault it is the network it stands on', async (t) => {
+t.test('without a fault the wrapper behaves like the underlying network', async (t) => {
   await testTransport(t, {
     name: 'ws with faults',
     open: async () => {
@@ -71,7 +71,7 @@ async function pass(clock: ManualClock): Promise<void> {
   await turn()
 }
 
-t.test('behind a silence what is sent waits, and arrives in order when it is over', async (t) => {
+t.test('a silent fault holds messages and delivers them in order after healing', async (t) => {
   const { clock, faults, here, there, hereHears, thereHears } = await pair()
   faults.set('servingnode0', 'silent')
   for (const byte of [1, 2, 3]) here.send(Uint8Array.of(byte))
@@ -91,7 +91,7 @@ t.test('behind a silence what is sent waits, and arrives in order when it is ove
   here.destroy()
 })
 
-t.test('one way only: who is deaf speaks, who is mute hears', async (t) => {
+t.test('a deaf end can still send, and a mute end can still receive', async (t) => {
   for (const [fault, isHeard] of [
     ['deaf', { here: false, there: true }],
     ['mute', { here: true, there: false }],
@@ -106,7 +106,7 @@ t.test('one way only: who is deaf speaks, who is mute hears', async (t) => {
   }
 })
 
-t.test('who gives up behind a silence is rid of it at once; the other end hears of it when it is over', async (t) => {
+t.test('a connection destroyed during a silent fault ends locally at once and remotely after healing', async (t) => {
   const { clock, faults, here, hereHears, thereHears } = await pair()
   faults.set(everybody, 'silent')
   here.send(Uint8Array.of(1))
@@ -165,7 +165,7 @@ t.test('datagrams of a faulty peer are lost in the directions that its links are
   }
 })
 
-t.test('who tries to connect to a faulty peer finds silence for as long as it waits, or is refused at once', async (t) => {
+t.test('a test connection to a faulty peer times out or is refused at once', async (t) => {
   const [faults, clock] = [new LinkFaults(), new ManualClock()]
   const trying = faults.trying(async () => 'accepting' as const, clock)
   t.equal(await trying('there:1', 500), 'accepting')

@@ -182,7 +182,7 @@ for (const network of networks()) {
       t.equal(client.link('somebodyelse'), undefined)
     })
 
-    t.test('who lives where somebody else is looked for keeps its links to both that look and that do not', async (t) => {
+    t.test('a peer at another node’s old address keeps its links, even to peers that dial that node', async (t) => {
       for (const [us, them] of [
         [smaller, larger],
         [larger, smaller],
@@ -218,7 +218,7 @@ for (const network of networks()) {
       t.match(await failure(client.call(larger, 'control.ping', null)), { code: 'ERR_SKEIN_UNREACHABLE' })
     })
 
-    t.test('a link that two want is held until both have released it and the other end does not use it', async (t) => {
+    t.test('a link with two users stays until both release it and the other end stops using it', async (t) => {
       const pools = new Pools(t, network)
       const held = deferred()
       const server = await pools.listen('server', makeHost({ node: larger }))
@@ -297,26 +297,23 @@ for (const network of networks()) {
       }
     })
 
-    t.test(
-      'a link that is older than any dial gives way to the next, whoever dialled which: there it was lost, or stuck',
-      async (t) => {
-        let aheadMs = 0
-        const clock = { ...systemClock, now: () => systemClock.now() + aheadMs }
-        const options = { clock, keepAliveMs: 1e6, silentAfterMs: 1e7 }
-        const pools = new Pools(t, network)
-        const a = await pools.listen('a', makeHost({ node: smaller }), options)
-        const b = await pools.listen('b', makeHost({ node: larger }), options)
-        const first = await a.dial(b.address)
-        await until(() => b.link(smaller) !== undefined)
-        t.not((await b.dial(a.address)).side, 'dialler', 'at the same time: both keep what the smaller id dialled')
-        t.equal(a.link(larger), first)
-        aheadMs = 11_000
-        const second = await b.dial(a.address)
-        t.equal(second.side, 'dialler')
-        t.equal(b.link(smaller), second)
-        await until(() => a.link(larger) !== first)
-      },
-    )
+    t.test('a link older than the dial timeout is replaced by a new link from either side', async (t) => {
+      let aheadMs = 0
+      const clock = { ...systemClock, now: () => systemClock.now() + aheadMs }
+      const options = { clock, keepAliveMs: 1e6, silentAfterMs: 1e7 }
+      const pools = new Pools(t, network)
+      const a = await pools.listen('a', makeHost({ node: smaller }), options)
+      const b = await pools.listen('b', makeHost({ node: larger }), options)
+      const first = await a.dial(b.address)
+      await until(() => b.link(smaller) !== undefined)
+      t.not((await b.dial(a.address)).side, 'dialler', 'at the same time: both keep what the smaller id dialled')
+      t.equal(a.link(larger), first)
+      aheadMs = 11_000
+      const second = await b.dial(a.address)
+      t.equal(second.side, 'dialler')
+      t.equal(b.link(smaller), second)
+      await until(() => a.link(larger) !== first)
+    })
 
     t.test('a second process with the same node id is refused while the first one answers', async (t) => {
       const pools = new Pools(t, network)
@@ -361,7 +358,7 @@ for (const network of networks()) {
       t.equal(server.link(larger)?.identity.role, 'manager')
     })
 
-    t.test('who was demoted renews while its link as manager is still up, and takes nobody’s place', async (t) => {
+    t.test('a demoted node renews while its manager link is up, and displaces no link', async (t) => {
       const pools = new Pools(t, network)
       const asks: string[] = []
       const serverHost = makeHost({
@@ -382,7 +379,7 @@ for (const network of networks()) {
       t.equal(server.link(larger)?.identity.role, 'manager')
     })
 
-    t.test('who had to renew its certificate when it was dialled is linked once it has', async (t) => {
+    t.test('a dialled peer that must renew its certificate is linked after renewing', async (t) => {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost({ node: larger }))
       const clientHost = makeHost({ role: 'worker' })
@@ -397,7 +394,7 @@ for (const network of networks()) {
       t.match(await up, { node: larger, identity: { role: 'manager' } })
     })
 
-    t.test('more links than the bound are refused with ERR_SKEIN_BUSY; who operates always comes in', async (t) => {
+    t.test('links over the limit are refused with ERR_SKEIN_BUSY, except those of operators', async (t) => {
       const pools = new Pools(t, network)
       const serverHost = makeHost({ handlers: { 'session.beat': async () => 'heard' } })
       const server = await pools.listen('server', serverHost, { linksMax: 2 })
@@ -492,7 +489,7 @@ t.test('memory: a server whose clock jumps does not take a dead process for one 
   await Promise.all([before.stop(), after.stop(), server.stop()])
 })
 
-t.test('memory: whose role changes while a handshake is under way is linked anew as what it is', async (t) => {
+t.test('memory: a node whose role changes during a handshake is relinked in its new role', async (t) => {
   const board = new Switchboard(systemClock)
   const options = { clock: systemClock, random, ...quick }
   const host = makeHost({ node: smaller, role: 'worker' })
@@ -671,7 +668,7 @@ function rawSocket(address: string): WebSocket {
   return new WebSocket(`wss://${address}`, 'skein.v1', options)
 }
 
-t.test('a bulk link stands beside the main one, is nobody’s news, and goes alone', async (t) => {
+t.test('a bulk link coexists with the main link, emits no events and closes independently', async (t) => {
   const [ws] = networks()
   const pools = new Pools(t, ws as ReturnType<typeof networks>[number])
   const handlers = { 'control.purpose': async (_: unknown, { link }: RpcContext) => (link as Link).purpose }

@@ -52,22 +52,19 @@ t.test('a raft frame passes what is queued', async (t) => {
   t.equal(sent.at(-1), 'rpc')
 })
 
-t.test(
-  'a heartbeat passes what is queued, is refused where the connection is stuck, and one that never reads is found out',
-  async (t) => {
-    const { outbox, sent, connection, overruns } = stuck()
-    outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
-    outbox.sendAhead(channels.session, Uint8Array.of(1), 'bounded')
-    t.equal(sent.at(-1), 'session')
-    connection.bufferedBytes = 8 * MiB
-    t.throws(() => outbox.sendAhead(channels.session, Uint8Array.of(1), 'bounded'), { code: 'ERR_SKEIN_BUSY' })
-    outbox.sendAhead(channels.session, Uint8Array.of(2), 'always')
-    t.equal(overruns(), 0)
-    connection.bufferedBytes = 65 * MiB
-    outbox.sendAhead(channels.session, Uint8Array.of(3), 'always')
-    t.equal(overruns(), 1)
-  },
-)
+t.test('a heartbeat overtakes the queue, is refused on a stuck connection, and exposes a peer that never reads', async (t) => {
+  const { outbox, sent, connection, overruns } = stuck()
+  outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'bounded')
+  outbox.sendAhead(channels.session, Uint8Array.of(1), 'bounded')
+  t.equal(sent.at(-1), 'session')
+  connection.bufferedBytes = 8 * MiB
+  t.throws(() => outbox.sendAhead(channels.session, Uint8Array.of(1), 'bounded'), { code: 'ERR_SKEIN_BUSY' })
+  outbox.sendAhead(channels.session, Uint8Array.of(2), 'always')
+  t.equal(overruns(), 0)
+  connection.bufferedBytes = 65 * MiB
+  outbox.sendAhead(channels.session, Uint8Array.of(3), 'always')
+  t.equal(overruns(), 1)
+})
 
 t.test('appends keep their order, go before what is queued, and never hold up a heartbeat', async (t) => {
   const { outbox, sent, connection, drain } = stuck()
@@ -107,7 +104,7 @@ t.test('a full queue refuses bounded messages with ERR_SKEIN_BUSY and still take
   t.throws(() => outbox.sendOrdered(channels.rpc, new Uint8Array(17 * MiB), 'always'), { code: 'ERR_SKEIN_TOO_LARGE' })
 })
 
-t.test('who asks without end what costs it nothing, and never reads, is answered a few times', async (t) => {
+t.test('a peer that floods control messages and never reads gets only a few replies', async (t) => {
   const { outbox, sent, drain } = stuck()
   const ask = (): boolean => outbox.sendAnswer(channels.control, Uint8Array.of(2))
   outbox.sendLossy(channels.raft, new Uint8Array(100))
@@ -117,7 +114,7 @@ t.test('who asks without end what costs it nothing, and never reads, is answered
   t.ok(ask(), 'and again when it has read')
 })
 
-t.test('one that asks and never reads is found out', async (t) => {
+t.test('a peer that sends requests and never reads is detected', async (t) => {
   const { outbox, overruns } = stuck()
   for (let index = 0; index < 70 && overruns() === 0; index++) outbox.sendOrdered(channels.rpc, new Uint8Array(MiB), 'always')
   t.equal(overruns(), 1)

@@ -37,7 +37,7 @@ t.test('on a slow line a heartbeat never waits long for what is large, and the l
   }
 })
 
-t.test('a first look that met what others had sent before it is set right by the next ones', async (t) => {
+t.test('later marks correct a base round-trip time that other traffic inflated', async (t) => {
   for (const [kilobits, aheadBytes] of [
     [256, 48 * 1024],
     [1000, 256 * 1024],
@@ -54,7 +54,7 @@ t.test('on a fast line it soon goes as fast as without a pace, also where answer
   t.ok(transfer(gigabit, 20_000, 10).tookMs < 1.2 * aloneMs, 'at a round trip of 20 ms')
 })
 
-t.test('who is far away is sent as much as who is near: a round trip is no queue', async (t) => {
+t.test('a distant peer gets the same throughput as a near peer, because latency is not queueing', async (t) => {
   for (const latencyMs of [150, 300, 1000]) {
     // A megabyte, in as many round trips as it takes to double 32 KiB up to it.
     const { tookMs } = transfer(12_500_000, 64, latencyMs)

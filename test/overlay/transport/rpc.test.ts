@@ -75,7 +75,7 @@ for (const network of networks()) {
       t.equal(((await link.call('control.large', 3)) as Uint8Array).length, 3)
     })
 
-    t.test('calls under way are bounded by what they weigh: the next large one is refused, a small one is not', async (t) => {
+    t.test('pending calls are limited by size: a further large call is refused, and a small call is not', async (t) => {
       let underWay = 0
       const { link } = await connect(t, network, {
         'control.hold': async (_params, { signal }) => {
@@ -293,7 +293,7 @@ for (const network of networks()) {
       t.equal(received, 300)
     })
 
-    t.test('a stream is asked for its next item when that can go, and so says how things stand then', async (t) => {
+    t.test('a stream’s next item is pulled only when it can be sent, so the item is current', async (t) => {
       const bytes = new Uint8Array(10_000)
       let state = 'before'
       const { link } = await connect(t, network, {
@@ -354,7 +354,7 @@ for (const network of networks()) {
       await Promise.all(copies)
     })
 
-    t.test('what is too large to go ahead waits its turn, there and back', async (t) => {
+    t.test('an oversized session message is queued normally, in both directions', async (t) => {
       const { link } = await connect(t, network, {
         'session.size': async (params) => (params as Uint8Array).length,
         'session.grow': async (size) => new Uint8Array(size as number),
@@ -463,7 +463,7 @@ for (const network of networks()) {
       t.match(await waiting[0], { code: 'ERR_SKEIN_LINK_LOST' })
     })
 
-    t.test('who gives calls up may begin others only when their handlers have ended', async (t) => {
+    t.test('cancelled calls count against the limit until their handlers end', async (t) => {
       let underWay = 0
       const over = deferred()
       const hold = async (): Promise<void> => {
@@ -564,7 +564,7 @@ async function collect(stream: AsyncIterable<unknown>): Promise<unknown[]> {
   return items
 }
 
-t.test('small values weigh what they take once they are built: a worker’s, and what is asked of one that may lie', async (t) => {
+t.test('small values from workers and untrusted streams are limited by their decoded size', async (t) => {
   const [network] = networks()
   const many = Array.from({ length: 200_000 }, () => 1)
   const { link } = await connect(

@@ -65,7 +65,7 @@ async function linked(t: Test, dialler: string, acceptor: string) {
   return { client, server, proxy, news, ping: (pool: LinkPool, node: string) => pool.call(node, 'control.ping', null) }
 }
 
-t.test('a link that is stuck is replaced at once, and only who doubted it is told', async (t) => {
+t.test('a stuck link is replaced at once, and only the end that doubted it gets events', async (t) => {
   const { client, server, proxy, news, ping } = await linked(t, smaller, larger)
   const before = client.link(larger)
   proxy.freeze()
@@ -97,7 +97,7 @@ t.test('a link that answers stays, however often it is doubted; so does one that
   t.same(news, [])
 })
 
-t.test('who is not kept, or gone, is not dialled', async (t) => {
+t.test('a peer that is not kept or is gone is not dialled', async (t) => {
   const { client, server, proxy } = await linked(t, smaller, larger)
   server.doubt(smaller)
   client.doubt('nobody000000')

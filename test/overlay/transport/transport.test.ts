@@ -37,7 +37,7 @@ t.test('suites', async (t) => {
   })
 })
 
-t.test('a port of another program is said to be one', async (t) => {
+t.test('the error says so when another program owns the port', async (t) => {
   const other = createServer((_request, response) => response.end()).listen(0, '127.0.0.1')
   t.teardown(() => other.close())
   await once(other, 'listening')
@@ -56,7 +56,7 @@ t.test('ws over IPv6', async (t) => {
   await listener.close()
 })
 
-t.test('a goodbye in any script arrives as far as it fits, and harms neither end', async (t) => {
+t.test('a non-ASCII close reason is truncated safely', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   const taken = deferred<Connection>()
   const listener = await transport.listen('127.0.0.1:0', server, taken.resolve)
@@ -102,26 +102,23 @@ t.test('sockets that never ask for the upgrade are cut off after the timeout', a
   await listener.close()
 })
 
-t.test(
-  'sockets before their upgrade are bounded in number: the oldest goes for the newest, and who is honest comes in',
-  async (t) => {
-    const accepted = deferred<Connection>()
-    const transport = new WsTransport({ clock: systemClock, upgradesMax: 3 })
-    const listener = await transport.listen('127.0.0.1:0', server, (connection) => accepted.resolve(connection))
-    const idle = [await tcp(listener.address), await tcp(listener.address), await tcp(listener.address)]
-    const fourth = await tcp(listener.address)
-    await closed(idle[0] as Socket)
-    t.equal(listener.turnedAway, 1)
-    t.notOk(fourth.destroyed)
-    const dialled = await transport.dial(listener.address, client, never)
-    ;(await accepted.promise).destroy()
-    t.equal(listener.turnedAway, 2)
-    for (const socket of [...idle, fourth]) socket.destroy()
-    await until(() => listener.turnedAway === 4)
-    dialled.destroy()
-    await listener.close()
-  },
-)
+t.test('at the limit of pending upgrades the oldest socket is evicted, and an honest peer gets in', async (t) => {
+  const accepted = deferred<Connection>()
+  const transport = new WsTransport({ clock: systemClock, upgradesMax: 3 })
+  const listener = await transport.listen('127.0.0.1:0', server, (connection) => accepted.resolve(connection))
+  const idle = [await tcp(listener.address), await tcp(listener.address), await tcp(listener.address)]
+  const fourth = await tcp(listener.address)
+  await closed(idle[0] as Socket)
+  t.equal(listener.turnedAway, 1)
+  t.notOk(fourth.destroyed)
+  const dialled = await transport.dial(listener.address, client, never)
+  ;(await accepted.promise).destroy()
+  t.equal(listener.turnedAway, 2)
+  for (const socket of [...idle, fourth]) socket.destroy()
+  await until(() => listener.turnedAway === 4)
+  dialled.destroy()
+  await listener.close()
+})
 
 t.test('a name with several addresses is dialled at each, as the same cluster', async (t) => {
   const { lookup } = dns
@@ -139,7 +136,7 @@ t.test('a name with several addresses is dialled at each, as the same cluster', 
   await listener.close()
 })
 
-t.test('a flood from one address cuts off its own, not who is slow and came from elsewhere', async (t) => {
+t.test('a flood from one address evicts its own sockets, not a slow peer from another address', async (t) => {
   const listener = await new WsTransport({ clock: systemClock, upgradesMax: 3 }).listen('127.0.0.1:0', server, () =>
     t.fail('nobody comes'),
   )
@@ -205,7 +202,7 @@ t.test('a stranger learns that TLS is spoken, and nothing else: no certificate, 
   await listener.close()
 })
 
-t.test('no session is resumed: whoever comes again shows its certificate again', async (t) => {
+t.test('TLS sessions are not resumed, so every connection presents its certificate', async (t) => {
   const transport = new WsTransport({ clock: systemClock })
   const listener = await transport.listen('127.0.0.1:0', server, () => undefined)
   const port = Number(listener.address.split(':')[1])
