@@ -33,7 +33,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
     const accusersOf = (isMeant: (subject: string) => boolean): Set<string> =>
       new Set(failedSince(start).flatMap(({ observer, subject }) => (isMeant(subject) ? [observer] : [])))
     await network.cut?.(all.slice(0, -1).map((peer): Cut => [peer, members - 1]))
-    // By then the member's accusations have arrived, and have had as long again to take effect.
+    // By then the member's accusations have arrived, and have had just as long to take effect.
     await until('all others have given it up', () => accusersOf((subject) => subject === deaf).size === members - 1)
     await network.cut?.([])
     await group.untilComplete()

@@ -257,7 +257,7 @@ t.test(
       }
       reasons.set(opened.reason, (reasons.get(opened.reason) ?? 0) + 1)
     }
-    t.equal(receiver.senders, 0, 'nobody is remembered who proved nothing')
+    t.equal(receiver.senders, 0, 'unauthenticated senders are not remembered')
     t.ok((reasons.get('bad-seal') ?? 0) > 10_000, 'most came as far as the seal')
     t.ok(receiver.open(sender.seal(Buffer.from('still')) ?? new Uint8Array()).ok, 'and it still listens')
   },

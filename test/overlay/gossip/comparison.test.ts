@@ -100,7 +100,7 @@ t.test('a node that joined after an owner’s removal compares equal to nodes th
   a.holdings.drop('removed', never)
   t.same(compare(a, b), ['fingerprint'])
   hear(b, 'removed', 3)
-  t.not(compare(a, b).length, 1, 'who still holds it is not the same')
+  t.not(compare(a, b).length, 1, 'a node that still holds the owner differs')
 })
 
 t.test('two nodes that hide an owner compare equal, whatever rows of it they hold', async (t) => {
@@ -108,7 +108,7 @@ t.test('two nodes that hide an owner compare equal, whatever rows of it they hol
   hear(a, 'failed', 3)
   t.not(compare(a, b).length, 1)
   for (const { holdings } of [a, b]) holdings.hide('failed', 0)
-  t.same(compare(a, b), ['fingerprint'], 'one never heard of it')
+  t.same(compare(a, b), ['fingerprint'], 'one node never knew the owner')
   hear(b, 'failed', 2)
   b.holdings.drop('failed', 1)
   t.same(compare(a, b), ['fingerprint'], 'one has dropped it')

@@ -152,7 +152,7 @@ t.test('quick restarts of every node one after another leave nothing different w
     net.run(200)
   }
   t.ok(until(net, 20_000, () => net.agrees) <= 10_000)
-  t.notOk(net.shown(idOf(0)).includes('first'), 'one value for each, of its present life')
+  t.notOk(net.shown(idOf(0)).includes('first'), 'one value per owner, from its current epoch')
 })
 
 t.test(

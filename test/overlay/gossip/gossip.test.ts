@@ -79,7 +79,7 @@ t.test('all managers learn the rows that each worker sends to one manager, and w
   t.equal([...load(workers[0] as Gossip).rows()].length, 1)
   load(workers[7] as Gossip).set('cpu', 700)
   w.clock.advance(300)
-  t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'news within two flushes')
+  t.equal(load(managers[0] as Gossip).get('w7', 'cpu'), 700, 'the update arrives within two flushes')
 })
 
 t.test('a worker that moves to another manager brings its rows along, and what changed while it had none', async (t) => {

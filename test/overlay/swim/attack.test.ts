@@ -200,7 +200,7 @@ t.test('pings with a differing digest are not answered with old rumours forever'
   t.equal(told(), 0)
   one.receive(2, { type: 'gossip' }, [{ ...alive(7), incarnation: 2 }])
   one.pass(5_000)
-  t.ok(told() > 0, 'who may have missed the last news is told')
+  t.ok(told() > 0, 'a member that may have missed the last rumours is sent them')
   // No member answers, so updates continue for a while.
   one.pass(900_000)
   t.equal(told(), 0)

@@ -42,7 +42,7 @@ t.test('anti-entropy sends a death only to members that still consider the dead 
     [nodeId(4), nodeId(6)],
     'asked for: who died unheard of, and who came',
   )
-  t.strictSame(of(sent, 'share'), [], 'nothing given: whom they lack is gone')
+  t.strictSame(of(sent, 'share'), [], 'nothing is sent, because the members that the peer lacks are gone')
 })
 
 t.test('tables that differ in the dead alone are the same', async (t) => {
@@ -62,5 +62,5 @@ t.test('tombstones from a previous run expire too', async (t) => {
   one.receive(7, { type: 'gossip' }, [{ ...alive(6), epoch: 2 }])
   one.pass(200)
   t.equal(one.stateOf(5), undefined)
-  t.not(one.stateOf(6), undefined, 'who started again is here')
+  t.not(one.stateOf(6), undefined, 'the restarted member is present')
 })

@@ -218,9 +218,13 @@ t.test('a member whose digest differs is sent the recent rumours that are still 
     'datagram',
   )
   elapse(core, 4000)
-  t.equal(core.load.rumours, 0, 'all was told')
+  t.equal(core.load.rumours, 0, 'all rumours were sent')
   const ping = (digest: number): SwimMessage => ({ type: 'ping', seq: 1, digest })
-  t.strictSame(sent(core.receive(4001, packet(2, ping(core.digest)), 'datagram'), 'gossip'), [], 'who knows all is told nothing')
+  t.strictSame(
+    sent(core.receive(4001, packet(2, ping(core.digest)), 'datagram'), 'gossip'),
+    [],
+    'an up-to-date member is sent nothing',
+  )
   const [reminder] = sent(core.receive(4002, packet(5, ping(core.digest ^ 1)), 'datagram'), 'gossip')
   t.equal(reminder?.to, nodeId(5))
   t.strictSame(

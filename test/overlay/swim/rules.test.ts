@@ -157,12 +157,12 @@ t.test('a witnessed death in a bulk sync is accepted unless a dead member has re
   t.ok(isAsked(reunited.receive(8, { type: 'share' }, [dead(8, 9), ...much])), 'it is asked itself')
   t.equal(reunited.stateOf(20), 'alive')
   reunited.receive(8, { type: 'gossip' }, [dead(8, 9)])
-  t.equal(reunited.stateOf(20), 'dead', 'as news it is believed')
+  t.equal(reunited.stateOf(20), 'dead', 'the verdict is accepted as a rumour')
 
   const calledDead = new Lonely(40)
   calledDead.receive(8, { type: 'gossip' }, [{ ...suspect(1, 'silent', 8, 9), state: 'dead' }])
   calledDead.receive(8, { type: 'share' }, [dead(8, 9), ...much])
-  t.equal(calledDead.stateOf(20), 'alive', 'who is called dead itself knows that there were two sides')
+  t.equal(calledDead.stateOf(20), 'alive', 'a member declared dead infers a partition')
 
   const restarted = new Lonely(40)
   restarted.receive(8, { type: 'gossip' }, [{ ...suspect(30, 'silent', 8, 9), state: 'dead' }])
@@ -219,7 +219,7 @@ t.test('anti-entropy: after a partition the sides probe the accused instead of e
     numbersOf(of(sent, 'share').flatMap(({ records }) => records.map(({ id }) => id)))
 
   const [usual, reunion] = [meet(false), meet(true)]
-  t.ok(wanted(usual).includes(20) && given(usual).includes(25), 'verdicts are told like all else')
+  t.ok(wanted(usual).includes(20) && given(usual).includes(25), 'verdicts are synced like other records')
   t.notOk(wanted(reunion).includes(20) || given(reunion).includes(25))
   for (const number of [20, 25]) {
     const told = reunion.filter(({ to, records }) => Number(to) === number && records.some(({ state }) => state === 'dead'))
@@ -298,11 +298,11 @@ t.test('a refusal counts only if this member or another accuser could connect be
     one.pass(150)
     return one
   }
-  t.equal(refusedBy().stateOf(2), 'alive', 'of our own alone: it may refuse everybody all its life')
+  t.equal(refusedBy().stateOf(2), 'alive', 'our refusal alone does not count, as the member may be undialable')
   t.equal(refusedBy(8).stateOf(2), 'dead', 'a second one')
   const watcher = new Lonely(40)
   watcher.receive(8, { type: 'gossip' }, [suspect(2, 'refused', 8)])
-  t.ok(watcher.triages.includes(nodeId(2)), 'who watches it looks at once')
+  t.ok(watcher.triages.includes(nodeId(2)), 'an observer probes at once')
   watcher.receive(
     8,
     { type: 'gossip' },

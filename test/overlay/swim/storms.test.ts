@@ -65,7 +65,7 @@ t.test('serf#606, consul#8343: duplicate and repeated leaves cause no lasting tr
     }
   }
   tellAll(farewell)
-  t.equal(rumours(), 0, 'the same again is no news')
+  t.equal(rumours(), 0, 'a duplicate is not spread')
   tellAll({ ...farewell, incarnation: farewell.incarnation + 1 })
   t.equal(rumours(), 29, 'another one is, once')
   sim.run(10_000)

@@ -28,9 +28,9 @@ t.test('a process that answers probes keeps its link, however often a duplicate 
     older.answeredProbe = older.probes
     t.match(doubles.judge('n', 'b', older, nowMs), { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'n' } })
   }
-  t.equal(older.probes, 4, 'asked anew each time')
+  t.equal(older.probes, 4, 'each attempt sends a new probe')
   older.answeredProbe = older.probes
-  t.match(doubles.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'what it answered long ago says nothing of now')
+  t.match(doubles.judge('n', 'b', older, 100_000), { code: 'ERR_SKEIN_BUSY' }, 'an old answer does not count')
   t.equal(doubles.judge('n', 'b', older, 101_000), undefined)
 })
 

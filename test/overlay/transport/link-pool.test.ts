@@ -239,7 +239,7 @@ for (const network of networks()) {
       t.ok(client.link(larger), 'the other end has a call on it')
       held.resolve()
       await answer
-      t.match(await down, { reason: 'not in use' }, 'news that last as long as the link are no use of it')
+      t.match(await down, { reason: 'not in use' }, 'a lasting stream does not count as use of the link')
       await lasting
     })
 
