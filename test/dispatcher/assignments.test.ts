@@ -20,7 +20,7 @@ async function world() {
 
 const ids = (tasks: Assignments['set']): string[] => tasks.map(({ id, desired }) => `${id} ${desired}`)
 
-t.test('a worker is told everything of its own once, with what it needs to run it', async (t) => {
+t.test('the first message holds all of a worker’s tasks with their specs', async (t) => {
   const { view, feed } = await world()
   const message = feed.complete(view, managers)
   t.match(message, { type: 'complete', appliesTo: 0, resultsIn: 1, remove: [], managers })
@@ -34,11 +34,11 @@ t.test('a worker is told everything of its own once, with what it needs to run i
   t.equal(feed.difference(view, managers), undefined)
 })
 
-t.test('after that only what a worker cares about', async (t) => {
+t.test('later messages hold only changes that concern the worker', async (t) => {
   const { view, feed, submit } = await world()
   feed.complete(view, managers)
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', message: '' }] })
-  t.equal(feed.difference(view, managers), undefined, 'its own report is no news to it')
+  t.equal(feed.difference(view, managers), undefined, 'the worker’s own report is not sent back')
   await submit({ op: 'tasks.desire', tasks: [1], desired: 'shutdown' })
   t.match(feed.difference(view, managers), {
     type: 'incremental',
@@ -48,7 +48,7 @@ t.test('after that only what a worker cares about', async (t) => {
     remove: [],
   })
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'shutdown', message: '' }] })
-  t.equal(feed.difference(view, managers), undefined, 'its lines stay readable after its end')
+  t.equal(feed.difference(view, managers), undefined, 'an ended task stays assigned, so its logs remain readable')
   t.match(new AssignmentFeed('node00000001').complete(view, managers).set, [{ id: 'service00001.1.1', ended: 'shutdown' }, {}])
   await submit({ op: 'tasks.remove', tasks: [1] })
   t.match(
@@ -63,7 +63,7 @@ t.test('after that only what a worker cares about', async (t) => {
   t.equal(feed.difference(view, moved), undefined)
 })
 
-t.test('a worker that applies every message has what a complete message would say, whatever happened', async (t) => {
+t.test('applying every incremental message gives the same state as a complete message', async (t) => {
   fc.assert(
     fc.property(commands, fc.infiniteStream(fc.boolean()), (all, looks) => {
       const tables = new Tables()

@@ -2,7 +2,7 @@ import t from 'tap'
 import { AwakeTime } from '../../lib/dispatcher/awake-time.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-t.test('time goes on while the process does, and a stall is left out', async (t) => {
+t.test('awake time advances while the process runs and excludes stalls', async (t) => {
   const clock = new ManualClock()
   const awake = new AwakeTime(clock)
   clock.advance(10_500)

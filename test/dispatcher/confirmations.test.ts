@@ -23,7 +23,7 @@ function world(found: DialFinding | Deferred<DialFinding>) {
   return { clock, dialled, refused, confirmations, pass }
 }
 
-t.test('who is refused is named once, and not asked about again', async (t) => {
+t.test('a refused dial is reported once and not repeated', async (t) => {
   const { confirmations, dialled, refused, pass, clock } = world('refused')
   confirmations.ask('a', 500)
   confirmations.ask('a', 500)
@@ -37,7 +37,7 @@ t.test('who is refused is named once, and not asked about again', async (t) => {
   t.equal(clock.pending, 0)
 })
 
-t.test('where somebody answers it is asked again, three times in all; silence is not asked again', async (t) => {
+t.test('an accepted dial is tried three times in all; a silent dial is not repeated', async (t) => {
   const accepting = world('accepting')
   accepting.confirmations.ask('a', 500)
   for (let asked = 0; asked < 10; asked++) await accepting.pass(500)
@@ -49,7 +49,7 @@ t.test('where somebody answers it is asked again, three times in all; silence is
   t.same([...accepting.refused, ...silent.refused], [])
 })
 
-t.test('an answer that comes after the node was heard counts for nothing', async (t) => {
+t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
   const answer = deferred<DialFinding>()
   const { confirmations, dialled, refused, pass } = world(answer)
   confirmations.ask('a', 500)
@@ -64,7 +64,7 @@ t.test('an answer that comes after the node was heard counts for nothing', async
   t.same(dialled, ['a:1'])
 })
 
-t.test('a thousand links that end together are asked about 64 at a time', async (t) => {
+t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
   const answer = deferred<DialFinding>()
   const { confirmations, dialled, refused, pass } = world(answer)
   for (let node = 0; node < 1_000; node++) confirmations.ask(`n${node}`, 500)

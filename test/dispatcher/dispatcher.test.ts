@@ -60,11 +60,11 @@ async function world(
     fail: (error: SkeinError | undefined) => {
       failure = error
     },
-    /** Registers, and lets the time pass that recording it takes. */
+    /** Registers a node and advances the clock until the registration is committed. */
     open: (id: string, greeting = hello) => during(dispatcher.open(id, greeting)),
     report: (...args: Parameters<Dispatcher['report']>) => during(dispatcher.report(...args)),
     states: () => [a, b].map((id) => view.node(id)?.state),
-    /** Time passes and everything it sets off runs out. */
+    /** Advances the clock and waits for the resulting work. */
     pass: async (ms: number) => {
       for (let passed = 0; passed < ms; passed += 50) {
         harness.clock.advance(Math.min(50, ms - passed))
@@ -78,7 +78,7 @@ async function turns(): Promise<void> {
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
 }
 
-t.test('without leadership every call is refused as such', async (t) => {
+t.test('a manager that does not lead refuses every call', async (t) => {
   const { dispatcher } = await world()
   const refused = { code: 'ERR_SKEIN_NOT_LEADER' }
   await t.rejects(dispatcher.open(a, hello), refused)
@@ -89,7 +89,7 @@ t.test('without leadership every call is refused as such', async (t) => {
 })
 
 t.test(
-  'a new leader knows nobody: ready nodes are unknown, then ready when they register, or down when they could not be paused so long',
+  'under a new leader nodes are unknown until they register, or down after the pause tolerance',
   async (t) => {
     const { dispatcher, open, states, pass, view } = await world()
     dispatcher.start()
@@ -111,14 +111,14 @@ t.test(
 )
 
 t.test(
-  'a beat is told how lately a majority stood behind the leader, and the leader knows since when it told nothing',
+  'a heartbeat reply reports the age of the last quorum confirmation, and resets the node’s silence',
   async (t) => {
     let isBehind = true
     const confirm = async (): Promise<void> => {
       if (!isBehind) throw new Error('no quorum')
     }
     const { dispatcher, open, pass } = await world(undefined, undefined, 'refused', confirm)
-    t.equal(dispatcher.silentMs(a), 0, 'who does not lead knows of no silence')
+    t.equal(dispatcher.silentMs(a), 0, 'a manager that does not lead reports no silence')
     dispatcher.start()
     await pass(400)
     t.equal(dispatcher.silentMs(b), 400)
@@ -133,13 +133,13 @@ t.test(
     const unsure = await dispatcher.beat(a, session)
     t.equal(unsure.ledAgoMs, (sure.ledAgoMs as number) + 2_500)
     await t.rejects(dispatcher.beat(b, session), { code: 'ERR_SKEIN_SESSION_INVALID' })
-    t.ok(dispatcher.silentMs(b) > 4_800, 'a refusal is no answer')
+    t.ok(dispatcher.silentMs(b) > 4_800, 'a refusal does not reset the silence')
     await dispatcher.stop()
     t.equal(dispatcher.silentMs(a), 0)
   },
 )
 
-t.test('without a way to ask a majority nothing is said of it', async (t) => {
+t.test('without a confirm function, replies carry no confirmation age', async (t) => {
   const { dispatcher, open, pass } = await world()
   dispatcher.start()
   const { session } = await open(a, hello)
@@ -188,7 +188,7 @@ t.test('a worker that stays silent is down after the pause tolerance, and regist
   t.equal(clock.pending, 0)
 })
 
-t.test('a new leader with the word of others leaves alone who is alive, and takes down whom two members accuse', async (t) => {
+t.test('a new leader keeps nodes that membership reports alive, and marks down nodes that two members accuse', async (t) => {
   const members = new Map<string, Member>([
     [a, { state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: 0 }],
     [b, { state: 'failed', accusers: 3, isRefused: false, sinceMs: 0, heardMs: -5_000 }],
@@ -208,7 +208,7 @@ t.test('a new leader with the word of others leaves alone who is alive, and take
   await pass(2_800)
   t.same(states(), ['ready', 'unknown'])
   await pass(400)
-  t.same(states(), ['degraded', 'down'], 'and who lives but does not come gets nothing new')
+  t.same(states(), ['degraded', 'down'], 'a live node that does not register gets no new tasks')
   await dispatcher.stop()
 })
 
@@ -221,13 +221,13 @@ for (const found of ['accepting', 'silent', 'local'] as const) {
     await pass(2_800)
     t.equal(states()[0], 'ready')
     await pass(1_000)
-    t.equal(states()[0], 'degraded', 'its silence tells in time')
+    t.equal(states()[0], 'degraded', 'its silence is still detected')
     await dispatcher.stop()
   })
 }
 
 t.test(
-  'a link that broke, and nobody there when it is dialled, takes its node down in a second, unless it speaks again',
+  'a broken link and a refused dial mark a node down within a second, unless it makes contact',
   async (t) => {
     const { dispatcher, open, states, pass } = await world()
     dispatcher.start()
@@ -244,7 +244,7 @@ t.test(
   },
 )
 
-t.test('after a stall of its own the leader accuses nobody', async (t) => {
+t.test('the leader marks no node down right after its own stall', async (t) => {
   const { dispatcher, open, states, clock, pass } = await world()
   dispatcher.start()
   const { session } = await open(a, hello)
@@ -259,7 +259,7 @@ t.test('after a stall of its own the leader accuses nobody', async (t) => {
   await dispatcher.stop()
 })
 
-t.test('what a leader slept through is nobody’s silence', async (t) => {
+t.test('time during which the leader was suspended does not count as silence', async (t) => {
   const { dispatcher, open, states, clock, pass } = await world()
   dispatcher.start()
   await open(a, hello)
@@ -269,27 +269,27 @@ t.test('what a leader slept through is nobody’s silence', async (t) => {
   clock.stall(70_000)
   await pass(2_500)
   t.same(states(), ['ready', 'ready'], 'they have their time to beat again')
-  t.ok(dispatcher.silentMs(a) - before < 5_000, 'nor may a replacement of what fences itself start for it')
+  t.ok(dispatcher.silentMs(a) - before < 5_000, 'the stall does not count towards fencing either')
   await pass(35_000)
-  t.same(states(), ['degraded', 'degraded'], 'both are held, and for as long as ever')
+  t.same(states(), ['degraded', 'degraded'], 'the brake holds both nodes for the full time')
   await pass(60_000)
   t.same(states(), ['down', 'down'])
   await dispatcher.stop()
   t.equal(clock.pending, 0)
 })
 
-t.test('a node whose record a deposed leader lacks is sent on, not away', async (t) => {
+t.test('a deposed leader redirects an unknown node instead of rejecting it', async (t) => {
   let confirmed: () => Promise<unknown> = async () => undefined
   const { dispatcher, open, submit } = await world(undefined, undefined, 'refused', async () => void (await confirmed()))
   dispatcher.start()
   confirmed = () => Promise.reject(new SkeinError('ERR_SKEIN_NO_QUORUM', 'nobody answers', { voters: 3, reachable: 1 }))
   await t.rejects(open('late00000000', hello), { code: 'ERR_SKEIN_NOT_LEADER' })
   confirmed = () => submit(...node('late00000000'))
-  t.ok((await open('late00000000', hello)).session, 'what was committed elsewhere has come')
+  t.ok((await open('late00000000', hello)).session, 'the record committed elsewhere has arrived')
   await dispatcher.stop()
 })
 
-t.test('who is not of the cluster, or was removed from it, gets no session', async (t) => {
+t.test('an unknown or removed node gets no session', async (t) => {
   const { dispatcher, open, submit } = await world()
   dispatcher.start()
   await t.rejects(open('stranger0000', hello), { code: 'ERR_SKEIN_NOT_FOUND' })
@@ -323,7 +323,7 @@ t.test('a node that joins later is expected like the others', async (t) => {
   await dispatcher.stop()
 })
 
-t.test('a worker hears its assignments as they are made, and a second stream ends the first', async (t) => {
+t.test('a worker receives assignments as they are made, and a second stream ends the first', async (t) => {
   const { dispatcher, open, submit, managers } = await world()
   dispatcher.start()
   const { session } = await open(a, hello)
@@ -403,7 +403,7 @@ t.test('reports are recorded before they are acknowledged, rise only, and unknow
   t.match(view.taskById('service00001.2.1'), { observed: 'failed', exitCode: 3, message: /^x{300}$/ })
   const before = log.length
   t.same(await report(a, session, [{ id, state: 'starting', message: 'late' }]), { forget: [] })
-  t.equal(log.length, before, 'what is not news is not proposed')
+  t.equal(log.length, before, 'a duplicate report is not proposed')
 
   const foreign = await report(a, session, [{ id: 'service00001.3.1', state: 'running', message: '' }])
   t.same(foreign, { forget: ['service00001.3.1'] }, 'it is another node’s, and does not run here')
@@ -414,7 +414,7 @@ t.test('reports are recorded before they are acknowledged, rise only, and unknow
   await dispatcher.stop()
 })
 
-t.test('what became of the tasks of a node that was away is recorded before that it is back', async (t) => {
+t.test('a returning node’s task reports are recorded before the node is marked ready', async (t) => {
   const { dispatcher, open, submit, store, view } = await world()
   dispatcher.start()
   await open(a, hello)
@@ -450,14 +450,14 @@ t.test('a report that could not be recorded is not acknowledged, and a verdict i
   t.same(states(), ['ready', 'unknown'], 'nothing could be recorded')
   fail(undefined)
   await pass(1100)
-  t.same(states(), ['down', 'down'], 'what was concluded meanwhile')
+  t.same(states(), ['down', 'down'], 'the pending verdict is recorded')
   await open(a, hello)
   t.equal(states()[0], 'ready')
   t.match(view.taskById('service00001.1.1'), { observed: 'assigned' })
   await dispatcher.stop()
 })
 
-t.test('leadership comes and goes many times and leaves nothing behind', async (t) => {
+t.test('repeated leadership changes leak no resources', async (t) => {
   const { dispatcher, open, clock, states, pass } = await world()
   for (let term = 0; term < 20; term++) {
     dispatcher.start()
@@ -475,13 +475,13 @@ t.test('leadership comes and goes many times and leaves nothing behind', async (
   t.equal(states()[0], 'ready', 'a manager that does not lead judges nobody')
 })
 
-t.test('a new leader takes from the rows at once what happened while there was none, and then what changes', async (t) => {
+t.test('a new leader records existing gossip rows at once, then follows their changes', async (t) => {
   const gossip = (self: string): Gossip => {
     const made = new Gossip({ self, epoch: 1, clock: new ManualClock(), random: seededRandom(1), send, accepts: () => true })
     made.join(managersScope, { part: 'holder' })
     return made
   }
-  // What the worker tells arrives at once.
+  // The worker's gossip arrives without delay.
   const send = (_to: string, bytes: Uint8Array): boolean => {
     atManager.receive(a, bytes)
     return true
@@ -514,12 +514,12 @@ t.test('a new leader takes from the rows at once what happened while there was n
   t.equal(view.task(2)?.observed, 'assigned')
   fail(undefined)
   await pass(1_500)
-  t.equal(view.task(2)?.observed, 'running', 'looked at again')
+  t.equal(view.task(2)?.observed, 'running', 'the rows are read again')
   await dispatcher.stop()
   await worker.stop()
 })
 
-t.test('a node that said goodbye is down, and still tells how its tasks ended, until it registers again', async (t) => {
+t.test('a node that left is down, but may report its tasks until it registers again', async (t) => {
   const { dispatcher, open, report, states, pass, submit, view } = await world()
   dispatcher.start()
   const { session } = await open(a)

@@ -9,7 +9,7 @@ import { description, found, node, openHarness, service } from '../store/harness
 const workers = 10_000
 const stepMs = 100
 
-/** Ten thousand workers with a running task each come to a leader that has just begun, which admits as many as it does by default. */
+/** Simulates 10,000 workers, each running one task, that register with a new leader at the default rate limit. */
 async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Membership | undefined): Promise<Set<string>> {
   const { store, clock, submit } = await openHarness()
   const ids = Array.from({ length: workers }, (_, at) => `w${String(at).padStart(11, '0')}`)
@@ -32,7 +32,7 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
     membership: membershipAt(() => clock.now()),
     dial: async () => 'refused',
   })
-  /** What each worker does next, by the step in which it does it. */
+  /** The workers' next actions, keyed by simulation step. */
   const agenda = new Map<number, (() => void)[]>()
   const later = (delayMs: number, act: () => void): void => {
     const step = Math.max(Math.ceil((clock.now() + delayMs) / stepMs), Math.floor(clock.now() / stepMs) + 1)
@@ -81,8 +81,8 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
   t.same(counts.other, [])
   t.equal(counts.open, workers, `all have a session after ${seconds} s`)
   t.ok(openAtOnce <= 500 + 200, `${openAtOnce} were let in within a second`)
-  t.ok(seconds > 30, 'longer than a silent worker is waited for')
-  t.ok(counts.busy > workers, `${counts.busy} times one was told to wait`)
+  t.ok(seconds > 30, 'registration outlasts the pause tolerance')
+  t.ok(counts.busy > workers, `${counts.busy} registration attempts were deferred`)
   t.equal(touched, 0, 'no task was touched')
   t.ok([...view.nodes()].every(({ state }) => state === 'ready'))
   await dispatcher.stop()
@@ -90,23 +90,23 @@ async function changeLeader(t: Test, membershipAt: (nowMs: () => number) => Memb
 }
 
 t.test(
-  'a leader that is new to 10,000 workers, and lets them in for longer than the silent are waited for, takes none down',
+  'a new leader marks none of 10,000 workers down, even if admission outlasts the pause tolerance',
   { timeout: 180_000 },
   async (t) => {
     const states = await changeLeader(t, () => undefined)
-    t.same([...states].sort(), ['ready', 'unknown'], 'who has not come yet is unknown meanwhile, and nobody is down')
+    t.same([...states].sort(), ['ready', 'unknown'], 'unregistered nodes are unknown, and none is down')
   },
 )
 
 t.test(
-  'where membership says that they live, none of 10,000 workers is unknown or down while it waits for a new leader to let it in',
+  '10,000 workers that membership reports alive are neither unknown nor down while awaiting admission',
   { timeout: 180_000 },
   async (t) => {
     const states = await changeLeader(t, (nowMs) => ({
       member: () => ({ state: 'alive', accusers: 0, isRefused: false, sinceMs: 0, heardMs: nowMs() }),
       observe: () => () => undefined,
     }))
-    // Who is told to wait for longer than the grace is given no new tasks meanwhile.
+    // A worker that must wait longer than the grace period gets no new tasks meanwhile.
     t.same([...states].sort(), ['degraded', 'ready'])
   },
 )

@@ -23,7 +23,7 @@ function begun(clock = new ManualClock()) {
   return { clock, rounds, standing }
 }
 
-t.test('a leader is sure of itself from the beginning of the last round a majority confirmed, not from its end', async (t) => {
+t.test('a confirmation counts from the start of its round, not from the end', async (t) => {
   const { clock, rounds, standing } = begun()
   t.equal(standing.agoMs(), undefined, 'not before the first')
   clock.advance(900)
@@ -41,7 +41,7 @@ t.test('a leader is sure of itself from the beginning of the last round a majori
   t.equal(clock.pending, 0)
 })
 
-t.test('without a majority it grows old: one round at a time, and another after each that failed', async (t) => {
+t.test('without a quorum the confirmation ages, and rounds are retried one at a time', async (t) => {
   const { clock, rounds, standing } = begun()
   rounds[0]?.resolve()
   await turns()
@@ -55,7 +55,7 @@ t.test('without a majority it grows old: one round at a time, and another after 
   standing.end()
 })
 
-t.test('a leader whose machine slept is not sure of the time it slept', async (t) => {
+t.test('a confirmation also ages while the machine is suspended', async (t) => {
   const clock = new SetClock()
   const { rounds, standing } = begun(clock)
   rounds[0]?.resolve()
@@ -65,7 +65,7 @@ t.test('a leader whose machine slept is not sure of the time it slept', async (t
   standing.end()
 })
 
-t.test('a node is silent since it was last answered, and since this leader began if it never was', async (t) => {
+t.test('silence counts from the last reply to a node, or else from the start of the term', async (t) => {
   const clock = new ManualClock()
   clock.advance(10_000)
   const contacts = new Contacts(clock)

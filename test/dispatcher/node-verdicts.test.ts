@@ -15,7 +15,7 @@ interface Given {
   readonly silentFromMs?: number
   readonly ended?: Evidence
   readonly endedMs?: number
-  /** A dial after it found nobody. Default: it did. */
+  /** Whether a dial was refused after the link ended. Default: true. */
   readonly isConfirmed?: boolean
   readonly member?: Partial<Member>
 }
@@ -51,17 +51,17 @@ function judge(nowMs: number, given: readonly Given[], listenUntilMs = 0): Verdi
   })
 }
 
-/** What is recorded of those whom the brake holds. */
+/** The recorded status of a node that the brake holds. */
 const heldWords = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
-/** The verdict on the first of many nodes, of which the others are well. */
+/** The verdict on one node in a cluster whose other nodes are healthy. */
 function one(nowMs: number, given: Given, listenUntilMs = 0): string {
   const well = Array.from({ length: 9 }, (): Given => ({}))
   const { changes } = judge(nowMs, [given, ...well], listenUntilMs)
   return changes[0]?.state ?? given.state ?? 'ready'
 }
 
-t.test('who was given up by others does not speak because nobody listened here for a while', async (t) => {
+t.test('a stall of the leader does not count as contact from a node reported as failed', async (t) => {
   const failed = { state: 'failed', accusers: 2, sinceMs: 5_000, heardMs: 2_000 } as const
   t.equal(one(14_000, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'degraded')
   t.equal(one(14_500, { heardMs: 2_000, silentFromMs: 7_000, member: failed }), 'down')
@@ -82,7 +82,7 @@ t.test('silence of 4 s degrades a worker and moves nothing; past 30 s it is down
 })
 
 t.test(
-  'a process whose link ended, and where a dial finds nobody, is down within a second; one heard since, by whatever lane, is not',
+  'a broken link and a refused dial mark a node down within a second, unless it has made contact since',
   async (t) => {
     for (const ended of ['reset', 'refused', 'closed'] as const) {
       t.equal(one(999, { heardMs: -500, ended, endedMs: 0 }), 'ready')
@@ -90,31 +90,31 @@ t.test(
       t.equal(one(1_000, { heardMs: 10, ended, endedMs: 0 }), 'ready')
       t.equal(one(2_999, { heardMs: 0, ended, endedMs: 0, isConfirmed: false }), 'ready', 'a broken link alone proves nothing')
       t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: 600 } }), 'ready')
-      t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }), 'down', 'heard before is not since')
+      t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }), 'down', 'contact before the link ended does not count')
     }
     for (const ended of ['silent', 'local'] as const) t.equal(one(2_000, { heardMs: 0, ended, endedMs: 500 }), 'ready', ended)
   },
 )
 
-t.test('two accusers take a node down after 7.5 s of silence; one is an opinion, also when our link to it broke', async (t) => {
+t.test('two accusers mark a node down after 7.5 s of silence; one accuser does not, even with a broken link', async (t) => {
   const failed = { state: 'failed', accusers: 2, sinceMs: 5_000, heardMs: 2_000 } as const
   t.equal(one(9_499, { heardMs: 2_000, member: failed }), 'degraded')
   t.equal(one(9_500, { heardMs: 2_000, member: failed }), 'down')
   t.equal(one(9_500, { heardMs: 1_000, member: failed }), 'down')
-  t.equal(one(9_499, { heardMs: 1_000, member: failed }), 'degraded', 'a packet of it counts as a beat does')
+  t.equal(one(9_499, { heardMs: 1_000, member: failed }), 'degraded', 'a membership packet counts like a heartbeat')
   const late = { ...failed, sinceMs: 12_000 }
   t.equal(one(12_199, { heardMs: 2_000, member: late }), 'degraded')
-  t.equal(one(12_200, { heardMs: 2_000, member: late }), 'down', 'in a large group it was silent for longer when they give it up')
+  t.equal(one(12_200, { heardMs: 2_000, member: late }), 'down', 'in a large cluster the failure report arrives after a longer silence')
   t.equal(one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 } }), 'degraded')
   t.equal(
     one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 }, ended: 'reset', endedMs: 4_000, isConfirmed: false }),
     'degraded',
   )
-  t.equal(one(8_000, { heardMs: 5_500, member: failed }), 'ready', 'it spoke to us after they gave it up')
+  t.equal(one(8_000, { heardMs: 5_500, member: failed }), 'ready', 'the node made contact after the failure report')
 })
 
 t.test(
-  'a machine that refused two is believed at once, unless a beat of the node may still come over its own link',
+  'a node that refused two members is down at once, unless its link can still deliver a heartbeat',
   async (t) => {
     const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
     t.equal(one(5_000, { heardMs: 2_000, member: refused }), 'down')
@@ -132,7 +132,7 @@ t.test('a paused process is degraded at once, and its tasks are not moved before
   t.equal(one(31_000, { heardMs: 1_000, member }), 'down')
 })
 
-t.test('one that others hear but that has no session is degraded, and not given up for its silence towards us', async (t) => {
+t.test('a live member without a session is degraded rather than down', async (t) => {
   const heard = (heardMs: number): Given => ({ session: 'expected', heardMs: 0, member: { heardMs } })
   t.equal(one(2_000, heard(1_900)), 'ready', 'a new leader waits for it')
   t.equal(one(5_000, heard(4_900)), 'degraded')
@@ -148,7 +148,7 @@ t.test(
   },
 )
 
-t.test('who left is down at once', async (t) => {
+t.test('a node that left is down at once', async (t) => {
   const left = { state: 'left', sinceMs: 950, heardMs: 940 } as const
   t.equal(one(1_000, { heardMs: 900, ended: 'closed', endedMs: 960, member: left }), 'down')
   t.equal(one(1_000, { heardMs: 900, session: 'expected', member: left }), 'down', 'also one without a session')
@@ -159,7 +159,7 @@ t.test('who left is down at once', async (t) => {
   )
 })
 
-t.test('whom all others give up, or say goodbye for, stays as long as it beats over its own link', async (t) => {
+t.test('a node reported as failed or left stays up while it sends heartbeats', async (t) => {
   for (const state of ['failed', 'left'] as const) {
     const member = { state, accusers: 5, isRefused: true, sinceMs: 3_000, heardMs: 2_000 }
     t.not(one(3_500, { heardMs: 2_900, member }), 'down', `${state}: its next beat is waited for`)
@@ -168,7 +168,7 @@ t.test('whom all others give up, or say goodbye for, stays as long as it beats o
   }
 })
 
-t.test('after a stall of our own nobody is judged before we listened again', async (t) => {
+t.test('after a stall the leader waits for heartbeats before judging nodes', async (t) => {
   const silent: Given = { heardMs: 0 }
   t.equal(one(40_000, silent, 41_000), 'ready')
   t.equal(one(40_000, { heardMs: 0, ended: 'reset', endedMs: 100 }, 41_000), 'ready')
@@ -203,7 +203,7 @@ t.test('when a third of the nodes fall silent together none of them is down for 
 })
 
 t.test(
-  'the brake counts those who are silent only so far, so that the first to cross the line does not slip through',
+  'the brake counts silent nodes that are not down yet, so it also holds the first to time out',
   async (t) => {
     const { changes } = judge(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
     t.same(
@@ -214,7 +214,7 @@ t.test(
 )
 
 t.test(
-  'the brake holds what members say of silence too, but not what is proved: a machine that refuses can be reached',
+  'the brake holds nodes reported as silent, but not nodes whose machines refuse connections',
   async (t) => {
     const failed: Given = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
     t.same(
@@ -230,13 +230,13 @@ t.test(
 )
 
 t.test(
-  'whom the brake held it goes on holding while the first of them return, for as long as their silence is young',
+  'held nodes stay held while others return, until the hold expires',
   async (t) => {
     const well = Array.from({ length: 4 }, (): Given => ({}))
     const silent: Given[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
     const { changes, held } = judge(4_000, [...silent, ...well])
     t.equal(held.length, 0, 'none would be down yet')
-    t.same(new Set(changes.map(({ message }) => message)), new Set([heldWords]), 'but it is told already')
+    t.same(new Set(changes.map(({ message }) => message)), new Set([heldWords]), 'the hold is already recorded')
     const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldWords }))
     const oneIsBack = (nowMs: number): Verdicts =>
       judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
@@ -249,7 +249,7 @@ t.test(
   },
 )
 
-t.test('a session that fell silent counts for the brake also while members still hold its node alive', async (t) => {
+t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
   const believed: Given = { heardMs: 0, member: { heardMs: 29_000 } }
   const well = Array.from({ length: 4 }, (): Given => ({}))
   const together = judge(30_000, [{ heardMs: 0 }, believed, believed, ...well])
@@ -258,7 +258,7 @@ t.test('a session that fell silent counts for the brake also while members still
   t.match(judge(30_000, [{ heardMs: 0 }, waiting, waiting, ...well]).changes[0], { node: 'n0000', state: 'down' })
 })
 
-t.test('a single silent worker of a small cluster is no catastrophe', async (t) => {
+t.test('a single silent worker in a small cluster does not engage the brake', async (t) => {
   t.same(
     judge(30_000, [{ heardMs: 0 }, {}]).changes.map(({ state }) => state),
     ['down'],
@@ -273,7 +273,7 @@ t.test('nodes that are down already count neither as nodes nor as losses', async
   )
 })
 
-t.test('what members said of a node before this leader began counts once it has had its time to register', async (t) => {
+t.test('a failure report from before the term counts once the node has had time to register', async (t) => {
   for (const state of ['left', 'failed'] as const) {
     const member = { state, accusers: 2, isRefused: true, sinceMs: 9_000, heardMs: 8_000 }
     const given: Given = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
@@ -283,7 +283,7 @@ t.test('what members said of a node before this leader began counts once it has 
 })
 
 t.test(
-  'whatever the signs: judged again nothing changes, nobody heard within the grace is down, and the wake comes when it does',
+  'for any evidence: verdicts are stable, no node is down within its grace period, and the wake time is right',
   async (t) => {
     const time = fc.integer({ min: 0, max: 100_000 })
     const member = fc.record({
@@ -317,7 +317,7 @@ t.test(
           const id = `n${String(at).padStart(4, '0')}`
           return { ...its, state: stateOf.get(id) ?? its.state ?? 'ready', message: wordsOf.get(id) ?? its.message ?? '' }
         })
-        // What is down has no signs any more: that is for the caller to forget.
+        // The caller discards the evidence about nodes that are down.
         const again = judge(
           nowMs,
           after.filter(({ state }) => state !== 'down'),

@@ -31,7 +31,7 @@ t.test('a row of an unknown task creates nothing', async (t) => {
   t.equal(view.taskCount(), before)
 })
 
-t.test('of what a worker says of a task no more goes into a record than an honest one would say', async (t) => {
+t.test('a worker cannot store more through a row than a valid report holds', async (t) => {
   const { message } = read(readTaskRow, { state: 'running', message: 'x'.repeat(16_000) })
   t.equal(message, 'x'.repeat(300))
 })
@@ -42,7 +42,7 @@ t.test('a row counts only from the node the task was given to', async (t) => {
   t.match(findInRows([row(nodes[0] as string, 'service00001.1.1', 'failed')], view), [{ task: 1, state: 'failed' }])
 })
 
-t.test('a row of an earlier attempt says nothing of the present one', async (t) => {
+t.test('a row of an earlier attempt does not affect the current attempt', async (t) => {
   const { view, submit } = await world()
   await submit({ op: 'tasks.desire', tasks: [1], desired: 'remove' }, { op: 'tasks.remove', tasks: [1] })
   await submit({ op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' })
@@ -52,7 +52,7 @@ t.test('a row of an earlier attempt says nothing of the present one', async (t) 
   t.same(findInRows([row(nodes[0] as string, 'service00001.1.1', 'failed')], view), [], 'nor does it bring the removed one back')
 })
 
-t.test('a task that is over stays over, and one that runs is not starting again', async (t) => {
+t.test('a row cannot move a task back to an earlier state', async (t) => {
   const { view, submit } = await world()
   await submit({
     op: 'tasks.observe',
@@ -66,7 +66,7 @@ t.test('a task that is over stays over, and one that runs is not starting again'
   t.match(findInRows([row(own, 'service00001.2.1', 'complete')], view), [{ task: 2, state: 'complete' }])
 })
 
-t.test('load is believed for three periods by our own clock, and is unknown after', async (t) => {
+t.test('a load report expires after three periods on the local clock', async (t) => {
   const load = { count: 1, cpu: 0.5, memoryFreeBytes: 1, unreservedCpuNanos: 1, unreservedMemoryBytes: 1, tasks: 0, lagMs: 1 }
   t.equal(freshLoad(load, 3 * loadPeriodMs), load)
   t.equal(freshLoad(load, 3 * loadPeriodMs + 1), undefined)
@@ -75,7 +75,7 @@ t.test('load is believed for three periods by our own clock, and is unknown afte
 })
 
 t.test(
-  'whatever rows there are: only known tasks of their own node rise, and looked at again nothing is left to do',
+  'for any rows: only known tasks of the row’s owner advance, and a second pass finds nothing',
   async (t) => {
     const { view, submit } = await world()
     const ids = [...view.tasks()].map(taskId)

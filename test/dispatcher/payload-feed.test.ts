@@ -3,14 +3,14 @@ import t from 'tap'
 import { PayloadFeed } from '../../lib/dispatcher/payload-feed.js'
 
 const ids = ['a', 'b', 'c', 'd']
-/** Some cannot be found. */
+/** Some payloads are deliberately missing. */
 const sizes: Readonly<Record<string, number | undefined>> = { a: 1, b: 7, c: 40 }
 const find = (id: string): Uint8Array | undefined => {
   const sizeBytes = sizes[id]
   return sizeBytes === undefined ? undefined : new Uint8Array(sizeBytes)
 }
 
-t.test('whatever is needed when, a worker that does as it is told holds just that, and is told nothing twice', async (t) => {
+t.test('a worker that follows the feed holds exactly the needed payloads, and receives none twice', async (t) => {
   const step = fc.record({ needed: fc.subarray(ids), beginsAnew: fc.boolean(), roomBytes: fc.integer({ min: 1, max: 50 }) })
   const run = (): void =>
     fc.assert(
@@ -41,7 +41,7 @@ t.test('whatever is needed when, a worker that does as it is told holds just tha
   t.doesNotThrow(run, 'in all histories')
 })
 
-t.test('what is long comes in pieces, between which it may be dropped and begin again', async (t) => {
+t.test('a large payload is sent in pieces, and can be dropped and restarted midway', async (t) => {
   const feed = new PayloadFeed()
   const count = (): Uint8Array => Uint8Array.of(0, 1, 2, 3, 4)
   t.same(feed.next(new Set(['a']), 3, count), [{ id: 'a', data: Uint8Array.of(0, 1, 2), hasMore: true }])
@@ -58,7 +58,7 @@ t.test('what is long comes in pieces, between which it may be dropped and begin 
   )
 })
 
-t.test('without room nothing is sent, and nothing is forgotten for it', async (t) => {
+t.test('without room nothing is sent, and nothing is lost', async (t) => {
   const feed = new PayloadFeed()
   const needed = new Set(['a', 'd'])
   t.same(feed.next(needed, 0, find), [])

@@ -39,7 +39,7 @@ async function world() {
 
 const sizeOf = (payloads: readonly AssignedPayload[]): number => payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
 
-/** All payloads that a stream brings from its beginning, piece by piece. */
+/** Collects all payload pieces that a new stream delivers. */
 function allOf(feed: AssignmentFeed, view: View): { readonly secrets: AssignedPayload[]; readonly configs: AssignedPayload[] } {
   const all: { readonly secrets: AssignedPayload[]; readonly configs: AssignedPayload[] } = { secrets: [], configs: [] }
   for (let next: Assignments | undefined = feed.complete(view, []); next !== undefined; next = feed.difference(view, [])) {
@@ -60,11 +60,11 @@ t.test('a node is sent the secrets of its own tasks, each once, and no other is 
   t.equal(feed.difference(view, []), undefined)
   t.same(idsOf(feedOf(there).complete(view, [])), ['secret000003'])
   t.same(idsOf(feedOf('node00000009').complete(view, [])), [])
-  t.same(opened, ['secret000001', 'secret000002', 'secret000003'], 'the fourth is nobody’s')
+  t.same(opened, ['secret000001', 'secret000002', 'secret000003'], 'no task uses the fourth secret')
 })
 
 t.test(
-  'a secret is taken back when its last task there is over or wished away, and sent again when another needs it',
+  'a secret is dropped when its last task ends or is stopped, and sent again when needed',
   async (t) => {
     const { view, feedOf, submit } = await world()
     const feed = feedOf(here)
@@ -84,7 +84,7 @@ t.test(
   },
 )
 
-t.test('a stream that begins anew tells every secret again, and none of a task that is over', async (t) => {
+t.test('a new stream sends all secrets again, except those of ended tasks', async (t) => {
   const { view, feedOf, submit } = await world()
   const feed = feedOf(here)
   feed.complete(view, [])
@@ -92,13 +92,13 @@ t.test('a stream that begins anew tells every secret again, and none of a task t
   t.same(idsOf(feed.complete(view, [])), ['secret000002'])
 })
 
-t.test('what cannot be opened is said to be gone instead of being waited for', async (t) => {
+t.test('a secret that cannot be decrypted is reported as missing', async (t) => {
   const { view } = await world()
   const message = new AssignmentFeed(here, () => undefined).complete(view, [])
   t.same(message.secrets, [{ id: 'secret000001' }, { id: 'secret000002' }])
 })
 
-t.test('large secrets come in pieces, in order, none lost, and what else there is to say goes between them', async (t) => {
+t.test('large secrets arrive complete and in order, with task updates between the pieces', async (t) => {
   const { view, submit } = await world()
   await submit({
     op: 'service.update',
@@ -154,7 +154,7 @@ async function worldOfConfigs() {
 
 const configsOf = ({ configs = [] }: Assignments): string[] => configs.map(({ id }) => id)
 
-t.test('a node is sent the configs of its own tasks, each once, and told to forget them when the last is over', async (t) => {
+t.test('a node receives its tasks’ configs once, and drops them when the last task ends', async (t) => {
   const { view, submit } = await worldOfConfigs()
   const feed = new AssignmentFeed(here)
   const { configs } = allOf(feed, view)

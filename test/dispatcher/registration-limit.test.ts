@@ -6,7 +6,7 @@ import { Dispatcher } from '../../lib/dispatcher/dispatcher.js'
 import { RegistrationLimit } from '../../lib/dispatcher/registration-limit.js'
 import { description, found, node, openHarness } from '../store/harness.js'
 
-t.test('however they come, no more are admitted than the bucket holds and what flows in', async () => {
+t.test('admissions never exceed the burst plus the refill', async () => {
   const options = { burst: 10, perSecond: 20 }
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 200 }), { maxLength: 300 }), (waits) => {
@@ -27,7 +27,7 @@ t.test('however they come, no more are admitted than the bucket holds and what f
   )
 })
 
-t.test('who is refused is told another moment than the one before, and finds room then', async (t) => {
+t.test('each refused worker gets a different retry time, and is admitted then', async (t) => {
   const admission = new RegistrationLimit(seededRandom(1), { burst: 5, perSecond: 10 })
   const waits = Array.from({ length: 15 }, () => admission.ask(0))
   t.same(waits.slice(0, 5), [undefined, undefined, undefined, undefined, undefined])
@@ -63,7 +63,7 @@ t.test(
     let refusals = 0
     let beats = 0
     let lateBeats = 0
-    /** A worker as its agent is: knocks when it was told to, then beats. */
+    /** Simulates an agent: retries registration at the given time, then sends heartbeats. */
     const due: { readonly id: string; readonly session: string | undefined; readonly atMs: number }[] = ids.map((id) => ({
       id,
       session: undefined,
@@ -112,7 +112,7 @@ t.test(
   },
 )
 
-t.test('a worker that asks without end is told to wait, and takes nobody else’s place', async (t) => {
+t.test('a worker that retries constantly is deferred and does not displace other workers', async (t) => {
   const admission = new RegistrationLimit(seededRandom(1), { burst: 50, perSecond: 10 })
   let admitted = 0
   for (let ask = 0; ask < 1_000; ask++) if (admission.ask(ask / 2, 'greedy') === undefined) admitted++

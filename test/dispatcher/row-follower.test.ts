@@ -6,7 +6,7 @@ import { ManualClock } from '../../lib/testing/manual-clock.js'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-t.test('after each proposal that failed the rows are watched anew, and the watch before is over', async (t) => {
+t.test('after a failed proposal the old watch is closed and a new watch starts', async (t) => {
   const clock = new ManualClock()
   const watching = { begun: 0, now: 0 }
   const rows = {

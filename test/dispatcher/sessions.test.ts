@@ -18,7 +18,7 @@ t.test('workers do not beat in step, and never later than a heartbeat apart', as
   t.ok(new Set(Array.from({ length: 20 }, () => beatPeriodMs(settings, random))).size > 10)
 })
 
-t.test('the end of a link counts for what it proves', async (t) => {
+t.test('the time until a process counts as dead depends on how its link ended', async (t) => {
   t.equal(provenDeadMs('refused', settings), 1000)
   t.equal(provenDeadMs('reset', { heartbeatMs: 5000 }), 1000)
   t.equal(provenDeadMs('reset', { heartbeatMs: 200 }), 200)
@@ -36,10 +36,10 @@ t.test('a new session makes the former one invalid', async (t) => {
   t.equal(sessions.holds('a', first), false)
   t.equal(sessions.beat('a', first, 20), false)
   t.equal(sessions.beat('a', second, 20), true)
-  t.equal(sessions.beat('b', second, 20), false, 'and it is of one node alone')
+  t.equal(sessions.beat('b', second, 20), false, 'a session belongs to one node')
 })
 
-t.test('who is expected is so until it registers, and one that has a session stays registered', async (t) => {
+t.test('a node is expected until it registers, and expecting a registered node changes nothing', async (t) => {
   const sessions = make()
   sessions.expect('a', 0)
   sessions.register('b', 1000)
@@ -50,7 +50,7 @@ t.test('who is expected is so until it registers, and one that has a session sta
   t.equal(sessions.signs('b'), undefined)
 })
 
-t.test('of several ends of a link the first of the heaviest counts, until the node is heard or dials in again', async (t) => {
+t.test('the earliest of the strongest link failures counts, until the node makes contact', async (t) => {
   const sessions = make()
   const session = sessions.register('a', 0)
   const ended = () => sessions.signs('a')?.ended
@@ -64,17 +64,17 @@ t.test('of several ends of a link the first of the heaviest counts, until the no
   sessions.linkDown('a', 'reset', 60)
   sessions.linkUp('a')
   t.equal(ended(), undefined)
-  t.equal(sessions.signs('a')?.heardMs, 50, 'but its agent has said nothing yet')
+  t.equal(sessions.signs('a')?.heardMs, 50, 'reconnecting is not a heartbeat')
   sessions.linkDown('stranger', 'reset', 900)
   sessions.confirm('stranger')
   sessions.linkDown('a', 'reset', 70)
   sessions.confirm('a')
   t.match(ended(), { atMs: 70, isConfirmed: true })
   sessions.linkDown('a', 'refused', 80)
-  t.match(ended(), { atMs: 80, isConfirmed: true }, 'a refusal is what a dial found')
+  t.match(ended(), { atMs: 80, isConfirmed: true }, 'a refusal needs no confirmation')
 })
 
-t.test('a worker that looks for the leader and closes its link behind it is not suspected for it', async (t) => {
+t.test('a closed link is no evidence against a worker that is looking for the leader', async (t) => {
   const sessions = make()
   sessions.expect('a', 0)
   sessions.linkDown('a', 'closed', 10)
@@ -87,7 +87,7 @@ t.test('a worker that looks for the leader and closes its link behind it is not 
   )
 })
 
-t.test('a session that did not come about leaves the node expected', async (t) => {
+t.test('a failed registration leaves the node expected', async (t) => {
   const sessions = make()
   const session = sessions.register('a', 0)
   sessions.withdraw('a', session, 100)
@@ -97,7 +97,7 @@ t.test('a session that did not come about leaves the node expected', async (t) =
   t.equal(sessions.holds('a', next), true, 'a late withdrawal does not touch the next session')
 })
 
-t.test('a beat that was heard before the link ended, and is told after, does not speak for the time since', async (t) => {
+t.test('a delayed heartbeat from before the link ended does not clear the link failure', async (t) => {
   const sessions = new Sessions(seededRandom(1))
   const session = sessions.register('a', 0)
   sessions.linkDown('a', 'reset', 1_000)
@@ -106,5 +106,5 @@ t.test('a beat that was heard before the link ended, and is told after, does not
   sessions.beat('a', session, 1_040)
   t.same(sessions.signs('a'), { session: 'registered', heardMs: 1_040, silentFromMs: 1_040, ended: undefined })
   sessions.beat('a', session, 1_020)
-  t.equal(sessions.signs('a')?.heardMs, 1_040, 'beats over two ways may come in either order')
+  t.equal(sessions.signs('a')?.heardMs, 1_040, 'heartbeats on two paths may arrive in either order')
 })

@@ -24,7 +24,7 @@ const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 5; turn++) await Promise.resolve()
 }
 
-t.test('the first status after a pause goes at once, the next ones together after the delay', async (t) => {
+t.test('the first status after an idle period is proposed at once, and later statuses are batched', async (t) => {
   const { clock, batch, proposed, values } = make()
   const first = batch.add([['a', 1]])
   t.same(values(), [[1]])
@@ -47,7 +47,7 @@ t.test('the first status after a pause goes at once, the next ones together afte
   t.equal(clock.pending, 0)
 })
 
-t.test('one status per key goes, the merged one, and whoever reported it waits for that', async (t) => {
+t.test('statuses with the same key are merged, and each reporter waits for the merged status', async (t) => {
   const { clock, batch, proposed, values } = make()
   const under = batch.add([['x', 0]])
   const two = [batch.add([['a', 5]]), batch.add([['a', 3]])]
@@ -61,7 +61,7 @@ t.test('one status per key goes, the merged one, and whoever reported it waits f
   await Promise.all(two)
 })
 
-t.test('a full batch does not wait for the delay, and goes in proposals of the bound', async (t) => {
+t.test('a full batch is proposed at once, split at itemsMax', async (t) => {
   const { batch, proposed, values } = make({ itemsMax: 2 })
   const first = batch.add([['a', 1]])
   const rest = batch.add([
@@ -80,7 +80,7 @@ t.test('a full batch does not wait for the delay, and goes in proposals of the b
   await rest
 })
 
-t.test('past its bound it refuses, and what fails is told to everybody whose status it was', async (t) => {
+t.test('a full queue refuses statuses, and a failed proposal rejects all its reporters', async (t) => {
   const { batch, proposed, clock } = make({ waitingMax: 2 })
   const first = batch.add([['a', 1]])
   const waiting = batch.add([
@@ -96,7 +96,7 @@ t.test('past its bound it refuses, and what fails is told to everybody whose sta
   await waiting
 })
 
-t.test('closing refuses what waits and what comes, and waits for what is under way', async (t) => {
+t.test('closing rejects waiting and new statuses, and waits for the proposal in flight', async (t) => {
   const { batch, proposed, clock } = make()
   const first = batch.add([['a', 1]])
   const waiting = batch.add([['b', 1]])

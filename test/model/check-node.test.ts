@@ -16,7 +16,7 @@ const description = {
   drivers: ['process'],
 }
 
-t.test('a description is taken with the keys we know: a newer peer may say more', async (t) => {
+t.test('unknown keys in a description are dropped, so newer peers can add fields', async (t) => {
   t.same(checkNodeDescription({ ...description, kernel: '6.1' }), description)
   t.throws(() => checkNodeDescription({ ...description, drivers: undefined }), {
     code: 'ERR_SKEIN_INVALID_SPEC',
@@ -35,7 +35,7 @@ t.test('a host name is a node name; spaces and dashes at its ends are not', asyn
     t.throws(() => checkNodeName(bad), { code: 'ERR_SKEIN_INVALID_SPEC' })
 })
 
-t.test('labels are text under names that constraints can say', async (t) => {
+t.test('label values are strings, and label names are usable in constraints', async (t) => {
   t.same(checkLabels({ zone: 'eu', 'com.example/disk': '' }), { zone: 'eu', 'com.example/disk': '' })
   t.throws(() => checkLabels({ zone: 1 }), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: 'labels.zone' } })
   t.throws(() => checkLabels({ 'my zone': 'eu' }), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: 'labels.my zone' } })

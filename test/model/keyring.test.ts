@@ -11,7 +11,7 @@ import {
 
 const secret = (n: number): Uint8Array => new Uint8Array(32).fill(n)
 
-t.test('a rotation makes primary what everybody held as next, and keeps what was primary for one period', async (t) => {
+t.test('a rotation promotes the next key and keeps the old primary for one period', async (t) => {
   let ring = foundKeyring([secret(0), secret(1)], 1_000)
   t.equal(ring.previous, undefined)
   for (let n = 2; n < 600; n++) {
@@ -32,7 +32,7 @@ t.test('a rotation is due after twelve hours, and never later than that however 
   t.equal(rotationDueInMs(ring, 5), rotationPeriodMs)
 })
 
-t.test('a ring with a short secret or two keys of one id is refused', async (t) => {
+t.test('a ring with a short secret or a duplicate key id is refused', async (t) => {
   const ring = foundKeyring([secret(0), secret(1)], 0)
   t.throws(() => checkKeyring({ ...ring, next: { id: 1, secret: new Uint8Array(31), removals: 0 } }), {
     code: 'ERR_SKEIN_INVALID_SPEC',

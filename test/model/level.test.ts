@@ -13,7 +13,7 @@ t.test('the release is the one that package.json names', async (t) => {
   t.equal(releaseVersion, version)
 })
 
-t.test('the level rises when all managers understand the next one, and tells who is in the way', async (t) => {
+t.test('the level rises when all managers support it; otherwise the blocking managers are listed', async (t) => {
   const old = manager('old', { description })
   const silent = manager('silent', { description: undefined })
   const held = manager('held', { labels: { [holdLabel]: '1' } })
@@ -30,7 +30,7 @@ t.test('the level rises when all managers understand the next one, and tells who
   t.match(findLevel({ level: releaseLevel }, [old]), { type: 'stay', level: releaseLevel, because: [] }, 'it never falls')
 })
 
-t.test('operations that an old manager does not know are refused by its name', async (t) => {
+t.test('an operation that an old manager lacks is refused, and the error names that manager', async (t) => {
   const restart = { op: 'service.restart', id: 'service00001', tasks: 'all' } as const
   const old = refuseAbove(undefined, [manager('m2', { description })], [restart])
   t.match(old, { isPassing: false, error: { code: 'ERR_SKEIN_PRECONDITION', message: /m2 \(0\.1\.0\)/ } })

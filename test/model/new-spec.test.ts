@@ -35,7 +35,7 @@ for (const [restart, isAccepted] of windows) {
   })
 }
 
-t.test('a service that was stored with a window too short can still be scaled, but not given another one', async (t) => {
+t.test('a service stored with too short a window can be scaled, but a new short window is refused', async (t) => {
   const restart = { attemptsMax: 2, delayMs: 1_000, windowMs: 1_000 }
   t.equal(refusalOf(restart, { ...web, restart }), undefined)
   t.match(refusalOf({ ...restart, windowMs: 500 }, { ...web, restart }), /too short/)
@@ -69,7 +69,7 @@ t.test('another order or notation of the same lists is the same spec', async (t)
   t.same(inOrderOf(was, web), web, 'what is left out stays left out')
 })
 
-t.test('what decides by its order keeps it', async () => {
+t.test('lists whose order matters keep the new order', async () => {
   const words = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 })
   fc.assert(
     fc.property(words, words, (before, after) => {

@@ -6,7 +6,7 @@ import { checkName, replicasMax, resolveServiceSpec } from '../../lib/model/inde
 
 const minimal = { name: 'web', task: { command: ['node', 'server.js'] } }
 
-/** What resolving a spec with these changes is refused with. */
+/** Returns the error from resolving a spec with these changes. */
 function refusal(value: unknown): { readonly path: string; readonly message: string } {
   try {
     resolveServiceSpec(value)
@@ -148,7 +148,7 @@ t.test('every malformed spec is refused naming the key path, what was got and th
   }
 })
 
-t.test('data that refers to itself is refused, not followed for ever', async (t) => {
+t.test('cyclic data is refused', async (t) => {
   const loop: { self?: unknown } = {}
   loop.self = loop
   t.match(refusal({ ...minimal, task: { ...minimal.task, options: loop } }).message, /refers to itself/)
@@ -158,12 +158,12 @@ t.test('another driver may do without a command', async (t) => {
   t.same(resolveServiceSpec({ name: 'web', task: { driver: 'docker', options: { image: 'nginx' } } }).resolved.task.command, [])
 })
 
-t.test('a name is checked in time that does not grow with its trickiness', async (t) => {
+t.test('checking a name does not backtrack on crafted input', async (t) => {
   t.throws(() => checkName(`${'a'.repeat(62)}!`), { code: 'ERR_SKEIN_INVALID_SPEC' })
   for (const good of ['a', 'A1', 'a--b', 'a_-_b', 'x'.repeat(63)]) t.equal(checkName(good), good)
 })
 
-t.test('no target of a config leads out of the directory its task is told, or to the place of another', async (t) => {
+t.test('a config target cannot escape the config directory or collide with another target', async (t) => {
   const part = fc.constantFrom('a', 'b', '.', '..', '.a', '...', '', 'a b', '-', 'é')
   const target = fc.array(part, { maxLength: 4 }).map((parts) => parts.join('/'))
   let accepted = 0
@@ -192,7 +192,7 @@ function targetsOf(spec: unknown): readonly string[] | undefined {
   }
 }
 
-t.test('nothing makes it throw anything but its own error', async (t) => {
+t.test('arbitrary input throws only validation errors', async (t) => {
   fc.assert(
     fc.property(fc.object({ maxDepth: 3 }), fc.constantFrom('task', 'mode', 'labels', 'placement', 'restart'), (value, key) => {
       for (const candidate of [value, { ...minimal, [key]: value }]) {

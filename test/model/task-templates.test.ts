@@ -11,7 +11,7 @@ const facts = {
   'Task.Slot': '1',
 }
 
-t.test('known templates are filled in, and whatever else stands between braces is left', (t) => {
+t.test('known templates are expanded, and other text in braces stays unchanged', (t) => {
   const cases: readonly (readonly [text: string, filled: string, unknown: readonly string[]])[] = [
     ['a{{.Task.Slot}}b{{ .Service.Name }}', 'a1bweb', []],
     ['{{.Names}} {{ user }} {{', '{{.Names}} {{ user }} {{', []],

@@ -9,7 +9,7 @@ t.test('states are ordered: no two can each follow the other, and none follows i
   t.ok(rank('remove') > rank('rejected'))
 })
 
-t.test('exactly what comes after running has ended', async (t) => {
+t.test('exactly the states after running are terminal', async (t) => {
   t.same(
     taskStates.filter((state) => !isTerminal(state)),
     ['new', 'pending', 'assigned', 'accepted', 'preparing', 'ready', 'starting', 'running'],
@@ -22,7 +22,7 @@ t.test('an attempt ends once', async (t) => {
   }
 })
 
-t.test('a task id says its parts and nothing else is one', async (t) => {
+t.test('a task id parses into its parts, and malformed ids do not parse', async (t) => {
   fc.assert(
     fc.property(
       fc.stringMatching(/^[0-9a-z]{12}$/),

@@ -1,4 +1,4 @@
-/** A cluster of tables only: planners plan, operations are applied for real, and the test plays nodes and time. */
+/** A simulated cluster with real planners and tables. The test controls the nodes and the time. */
 import { isSkeinError } from '../../lib/base/errors.js'
 import { defaultClusterSettings } from '../../lib/model/cluster.js'
 import type { Op } from '../../lib/model/command.js'
@@ -98,8 +98,8 @@ export class BenchCluster {
     return [...this.tables.tasksOfService(service)]
   }
 
-  /** Tasks wished to run, by slot; without those that would go on if their node came back. */
-  wished(service: string): Task[] {
+  /** Tasks that should run, by slot. Excludes tasks on down nodes that may return. */
+  meantToRun(service: string): Task[] {
     return this.tasks(service).filter((task) => rank(task.desired) <= rank('running') && !isAway(this.tables, task))
   }
 
@@ -109,7 +109,7 @@ export class BenchCluster {
   }
 
   running(service: string): Task[] {
-    return this.wished(service).filter((task) => task.observed === 'running')
+    return this.meantToRun(service).filter((task) => task.observed === 'running')
   }
 
   inSlot(service: string, slot: number): Task[] {
@@ -121,19 +121,19 @@ export class BenchCluster {
     return this.tasks(service).map(({ slot, generation, desired, observed }) => `${slot}.${generation} ${desired} ${observed}`)
   }
 
-  /** What services would plan now; nothing of it is applied. */
+  /** Returns the service planner's operations without applying them. */
   planOnly(): readonly Op[] {
     return runPlanner(this.#services, this.tables, this.nowMs).ops
   }
 
-  /** Plans services once and applies it; answers the operations. */
+  /** Plans services once, applies the operations and returns them. */
   planServices(): readonly Op[] {
     const ops = this.planOnly()
     if (ops.length > 0) this.apply(...ops)
     return ops
   }
 
-  /** What all planners plan now, in the order of the reconciler; applied as it goes. */
+  /** Runs all planners once, in the reconciler's order, and applies each plan. */
   pass(): readonly Op[] {
     const done: Op[] = []
     const carryOut = (ops: readonly Op[]): void => {
@@ -154,7 +154,7 @@ export class BenchCluster {
     }
   }
 
-  /** Plans, and lets every live node carry out what it is wished to, until all is quiet at this moment. */
+  /** Plans and moves tasks on live nodes to their desired states until nothing changes. Time does not advance. */
   settle(roundsMax = 50): void {
     for (let round = 0; ; round++) {
       this.plan()
@@ -163,7 +163,7 @@ export class BenchCluster {
     }
   }
 
-  /** As `settle`, and waits for what planners wait for, up to so long in all. */
+  /** Like `settle`, but also advances to the planners' wake times, by at most `ms` in total. */
   settleWithin(ms = 60_000): void {
     const endMs = this.nowMs + ms
     for (;;) {
@@ -174,7 +174,7 @@ export class BenchCluster {
     }
   }
 
-  /** One round of obedient nodes, for the tasks that `does` picks; false when they had nothing to do. */
+  /** Moves the tasks that `does` selects to their desired states. Returns false if no task changed. */
   obey(does: (task: Task) => boolean = () => true): boolean {
     let acted = false
     for (const task of [...this.tables.tasks()]) {
@@ -208,7 +208,7 @@ export function specOf(name: string, { replicas = 1, task = { command: ['true'] 
   return { name, mode: { replicas }, task, ...rest }
 }
 
-/** Calls `act` and answers the code of the SkeinError it throws. */
+/** Calls `act` and returns the code of the validation error that it throws. */
 export function codeOf(act: () => unknown): string | undefined {
   try {
     act()

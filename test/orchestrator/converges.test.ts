@@ -10,7 +10,7 @@ import { groupKeyOf, planPlacement } from '../../lib/scheduler/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
-/** Something that happens to the cluster; numbers pick among what there is. */
+/** A random event. Its numbers select among the existing objects. */
 type Event =
   | { readonly type: 'down' | 'up' | 'unknown' | 'drain' | 'pause' | 'activate' | 'remove-node'; readonly node: number }
   | { readonly type: 'relabel'; readonly node: number; readonly zone: string }
@@ -20,9 +20,9 @@ type Event =
   | { readonly type: 'reprogram' | 'remove-service'; readonly service: number }
   | { readonly type: 'replace'; readonly service: number; readonly zone: string | undefined }
   | { readonly type: 'wait'; readonly ms: number }
-  /** The leader plans, but only so many operations of its plan are committed: it lost the lead. */
+  /** The leader loses leadership after committing only a prefix of its plan. */
   | { readonly type: 'cut'; readonly ops: number }
-  /** Only every so-manieth task gets on for a while. */
+  /** Only every nth task makes progress for a while. */
   | { readonly type: 'slow'; readonly every: number }
 
 interface Wish {
@@ -75,7 +75,7 @@ function shapeOf({ replicas, cpus, zone, maxPerNode, delayMs, program }: Wish): 
   }
 }
 
-/** A cluster with its history of troubles; checks what must hold at every step. */
+/** Applies events to a cluster and checks the invariants at every step. */
 class Story {
   readonly cluster = new BenchCluster()
   readonly wishes = new Map<string, Wish>()
@@ -162,7 +162,7 @@ class Story {
     if (task !== undefined) this.cluster.observe(task, state)
   }
 
-  /** Every planner once; true when one of them had something to do. */
+  /** Runs every planner once. Returns true if any planner produced operations. */
   pass(): boolean {
     const { cluster } = this
     let busy = false
@@ -187,7 +187,7 @@ class Story {
     assert.deepEqual(brokenInvariants(this.cluster.tables), [])
   }
 
-  /** A task starts only when its predecessors are over, out of reach, or had their minute. */
+  /** A task starts only when its predecessors have ended, are unreachable, or have had a minute to stop. */
   #checkHandOver(op: Op): void {
     const { tables, nowMs } = this.cluster
     const starting =
@@ -214,7 +214,7 @@ class Story {
   #checkSlots(): void {
     for (const service of this.cluster.tables.services()) {
       const slots = new Map<number, number>()
-      for (const { slot } of this.cluster.wished(service.id)) slots.set(slot, (slots.get(slot) ?? 0) + 1)
+      for (const { slot } of this.cluster.meantToRun(service.id)) slots.set(slot, (slots.get(slot) ?? 0) + 1)
       for (const [slot, tasks] of slots) assert.equal(tasks, 1, `slot ${slot} has one wished task`)
       for (const { slot, specVersion } of this.cluster.mayComeBack(service.id))
         assert.ok(
@@ -228,7 +228,7 @@ class Story {
     }
   }
 
-  /** Slots without a wished task whose last attempt ended while it still waited to start: the next one comes when that wait is over. */
+  /** Empty slots whose last attempt ended during its restart delay. Their next task is created when that delay ends. */
   #pausing(service: string, wished: ReadonlyMap<number, number>): number {
     const last = new Map<number, Task>()
     for (const task of this.cluster.tasks(service)) if (task.desired !== 'remove') last.set(task.slot, task)
@@ -237,7 +237,7 @@ class Story {
     ).length
   }
 
-  /** No more trouble: everything obeys, and time passes as far as any planner asks for. */
+  /** Lets the cluster converge without further faults, advancing time as the planners request. */
   calmDown(): void {
     const { cluster } = this
     for (let round = 0; ; round++) {
@@ -246,7 +246,7 @@ class Story {
       const acted = cluster.obey()
       if (planned || acted) continue
       const wakeAtMs = cluster.wakeAtMs()
-      // The day after which a down node's tasks are given up changes nothing here.
+      // Skip the 24-hour orphan timer, which does not affect convergence.
       if (wakeAtMs === undefined || wakeAtMs > cluster.nowMs + 3_600_000) return
       cluster.nowMs = wakeAtMs
     }
@@ -257,7 +257,7 @@ class Story {
     const { explanations } = planPlacement(cluster.tables, cluster.nowMs)
     for (const service of cluster.tables.services()) {
       const { replicas, zone, cpus, maxPerNode } = wishes.get(service.id) as Wish
-      const wished = cluster.wished(service.id)
+      const wished = cluster.meantToRun(service.id)
       const waiting = wished.filter(({ observed }) => observed !== 'running')
       for (const task of waiting) {
         // A node a new leader has not heard of yet keeps its tasks, whatever state they are in.
@@ -341,7 +341,7 @@ class Story {
   }
 }
 
-t.test('whatever happens to a cluster, planning is calm, safe at every step, and ends where the services want it', async () => {
+t.test('after any events, planning is idempotent, safe at every step, and reaches the desired state', async () => {
   const node = fc.record({ cpus: fc.integer({ min: 1, max: 4 }), zone })
   fc.assert(
     fc.property(

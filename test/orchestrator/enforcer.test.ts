@@ -15,18 +15,18 @@ function running(constraints: readonly string[], replicas = 2): { cluster: Bench
 t.test('a node that no longer meets the constraints loses the task, which moves without delay or attempt', async (t) => {
   const { cluster, web } = running(['node.labels.disk == ssd'])
   for (let move = 1; move <= 3; move++) {
-    const { node } = cluster.wished(web)[0] as Task
+    const { node } = cluster.meantToRun(web)[0] as Task
     cluster.apply({ op: 'node.update', id: node as string, labels: { disk: 'hdd' } })
     cluster.settle()
     t.match(cluster.inSlot(web, 1).at(-2), { observed: 'rejected', message: 'assigned node no longer meets constraints' })
-    t.match(cluster.wished(web)[0], { observed: 'running', generation: move + 1 })
-    t.not(cluster.wished(web)[0]?.node, node)
+    t.match(cluster.meantToRun(web)[0], { observed: 'running', generation: move + 1 })
+    t.not(cluster.meantToRun(web)[0]?.node, node)
     cluster.apply({ op: 'node.update', id: node as string, labels: { disk: 'ssd' } })
     cluster.settle()
   }
 })
 
-t.test('other labels, a paused node and tasks without constraints are let be', async (t) => {
+t.test('unrelated labels, paused nodes and tasks without constraints cause no eviction', async (t) => {
   const { cluster } = running(['node.labels.disk == ssd'])
   cluster.service('free', { replicas: 3 })
   cluster.settle()
@@ -50,15 +50,15 @@ t.test('a changed service moves by rolling update, not by force', async (t) => {
   t.same([...new Set(cluster.running(web).map(({ node }) => node))], ['n00000000000'])
 })
 
-t.test('a task let stay under a new placement is judged by that one', async (t) => {
+t.test('a task kept through a placement change is judged by the new placement', async (t) => {
   const { cluster, web } = running(['node.labels.disk == ssd'], 1)
-  const node = cluster.wished(web)[0]?.node as string
+  const node = cluster.meantToRun(web)[0]?.node as string
   cluster.update(web, { placement: { constraints: ['node.role == worker'] }, restart: { attemptsMax: 1, delayMs: 60_000 } })
   cluster.apply({ op: 'node.update', id: node, labels: { disk: 'hdd' } })
   t.same(cluster.pass(), [])
 })
 
-t.test('tasks that were let stay under a new placement are replaced by an update one at a time, not all at once', async (t) => {
+t.test('tasks kept through a placement change are later updated one at a time', async (t) => {
   const shape = (label: string, command: string) => ({
     replicas: 3,
     placement: { constraints: [`node.labels.${label} == eu`] },
@@ -83,7 +83,7 @@ t.test('tasks that were let stay under a new placement are replaced by an update
   t.ok(cluster.running(web).every(({ specVersion }) => specVersion === 3))
 })
 
-t.test('when a node shrinks the youngest reservations leave until the rest fits, always the same', async (t) => {
+t.test('when a node shrinks, the newest tasks are evicted until the rest fits', async (t) => {
   const shrink = (): string[] => {
     const cluster = new BenchCluster()
     const id = cluster.node('n', { memoryBytes: 4 * gibibyte })

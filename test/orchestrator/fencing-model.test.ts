@@ -1,6 +1,6 @@
 /**
- * The worker's rule and the leader's against each other: whatever is lost or late on the way, whoever leads and whoever only believes
- * so, and as much as clocks may differ, nothing takes the place of a task before that is over; and at last something does.
+ * Simulates the worker's and the leader's fencing rules together, with lost and late messages, deposed leaders and clock drift. A
+ * replacement must never start before the old task has stopped, and must start eventually.
  */
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ import { fencedAfterMs } from '../../lib/orchestrator/index.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 import { plainTask } from '../../lib/testing/plain-task.js'
 
-/** Goes wrong by a part, beside true time. */
+/** A clock that runs at a fixed multiple of true time. */
 class DriftingClock implements Clock {
   readonly #true: Clock
   readonly #rate: number
@@ -41,14 +41,14 @@ class DriftingClock implements Clock {
   }
 }
 
-/** For a while the worker beats once a second; first it asks for a session. Milliseconds by true time. */
+/** In each phase the worker opens a session and then sends one heartbeat a second. Durations are in true time. */
 interface Phase {
   readonly forMs: number
-  /** How many leaders ago the one it speaks to began. */
+  /** Which leader the worker contacts: 0 is the current leader, 1 its predecessor, and so on. */
   readonly before: number
   readonly thereMs: number
   readonly backMs: number
-  /** What gets through: words to the leader, its answers, or nothing. */
+  /** Which messages the network delivers: requests and replies, only requests, or nothing. */
   readonly passes: 'all' | 'words' | 'nothing'
 }
 
@@ -62,7 +62,7 @@ interface Story {
 
 interface Leader {
   readonly contacts: Contacts
-  readonly standing: LeaderConfirmation
+  readonly confirmation: LeaderConfirmation
   readonly sessions: Set<string>
 }
 
@@ -89,7 +89,7 @@ const story: fc.Arbitrary<Story> = fc.record({
 
 const stepMs = 100
 
-/** When another was started, and when the one before was over, by true time. */
+/** Returns the true times at which the replacement started and the old task stopped. */
 async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   const clock = new ManualClock()
   const workerClock = new DriftingClock(clock, workerRate)
@@ -99,7 +99,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   const fence = new Fence({
     clock: workerClock,
     tasks: () => (hasTask && stopsAtMs === undefined ? [task] : []),
-    // Its whole grace by the worker's own clock, and nearly as long as is allowed for to be killed.
+    // The worst case: the full grace period on the worker's clock, plus almost the whole kill margin.
     stop: () => {
       stopsAtMs = clock.now() + graceMs / workerRate + 1_950
     },
@@ -108,27 +108,27 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
   const begin = (own: number, roundMs: number): void => {
     const its = new DriftingClock(clock, own)
     const nth = led.length + 1
-    const standing = new LeaderConfirmation({
+    const confirmation = new LeaderConfirmation({
       clock: its,
-      // Confirmed by a majority that had not elected another when the round began: its answers may be late.
+      // A round succeeds if no newer leader existed when it began. Its replies may arrive late.
       confirm: () =>
         new Promise((resolve, reject) => {
           const isLast = led.length === nth
           clock.after(roundMs, () => (isLast ? resolve() : reject(new Error('another leads'))))
         }),
     })
-    led.push({ contacts: new Contacts(its), standing, sessions: new Set() })
-    standing.begin(1_000)
+    led.push({ contacts: new Contacts(its), confirmation, sessions: new Set() })
+    confirmation.begin(1_000)
   }
   const arrive = (act: 'open' | 'beat', { before, backMs, passes }: Phase, sent: ReturnType<typeof momentOf>): void => {
     const leader = led.at(-1 - before)
     if (leader === undefined) return
     if (act === 'beat' && !leader.sessions.has('worker')) return
     leader.contacts.answer('worker')
-    // A session is recorded by a majority, or does not come about.
+    // Opening a session needs a quorum, which a deposed leader lacks.
     if (act === 'open' && before > 0) return
     leader.sessions.add('worker')
-    const ledAgoMs = act === 'open' ? 0 : leader.standing.agoMs()
+    const ledAgoMs = act === 'open' ? 0 : leader.confirmation.agoMs()
     if (passes === 'all' && ledAgoMs !== undefined) clock.after(backMs, () => fence.confirmContact(sent, ledAgoMs))
   }
   const say = (act: 'open' | 'beat', phase: Phase): void => {
@@ -141,7 +141,7 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     else clock.after(atMs, () => begin(rate, roundMs))
     atMs += gapMs + 1
   }
-  // The task begins in a session that stands.
+  // The task starts during an established session.
   led[0]?.sessions.add('worker')
   fence.confirmContact(momentOf(workerClock), 0)
   hasTask = true
@@ -160,12 +160,12 @@ async function tell({ afterMs, graceMs, workerRate, leaders, phases }: Story) {
     if (leader.contacts.silentMs('worker') >= waitMs) break
     assert(clock.now() < 600_000, 'at last another is started')
   }
-  for (const { standing } of led) standing.end()
+  for (const { confirmation } of led) confirmation.end()
   fence.close()
   return { startedAtMs: clock.now(), overAtMs: stopsAtMs }
 }
 
-t.test('another never starts before the one before is over, and at last it does', async () => {
+t.test('a replacement never starts before the old task has stopped, and starts eventually', async () => {
   await fc.assert(
     fc.asyncProperty(story, async (each) => {
       const { startedAtMs, overAtMs } = await tell(each)

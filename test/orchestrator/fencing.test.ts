@@ -1,4 +1,4 @@
-/** Services whose tasks stop themselves without a manager: a replacement starts when the one before is certainly over, never earlier. */
+/** The replacement of a self-fencing task starts only when that task has certainly stopped. */
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
 import { fencedAfterMs } from '../../lib/orchestrator/index.js'
@@ -6,19 +6,19 @@ import { plainTask } from '../../lib/testing/plain-task.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 const task = { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 }
-/** (20 s + 1 s) by a clock that is a hundredth slow, measured by one that is a hundredth fast, and 2 s to be killed in. */
+/** 20 s + 1 s on a clock that is 1% slow, measured on a clock that is 1% fast, plus 2 s for the kill. */
 const overAfterMs = 23_425
 
 interface Lone {
   readonly cluster: BenchCluster
   readonly web: string
-  /** Its only task, which runs. */
+  /** The service's only task, which is running. */
   readonly first: Task
   readonly node: string
-  /** The node has not been answered since now. */
+  /** Starts the node's silence now. */
   cut(): void
   pass(ms: number): void
-  /** Whether the replacement is wished to run. */
+  /** True if the replacement's desired state is `running`. */
   starts(): boolean
 }
 
@@ -48,7 +48,7 @@ function lone(shape: ServiceShape = {}, taskHistory?: number): Lone {
   }
 }
 
-t.test('the wait is the time without a manager, the grace, what clocks may differ by and what a kill takes', async (t) => {
+t.test('the wait covers the fence timeout, the grace period, clock drift and the kill', async (t) => {
   t.equal(fencedAfterMs({ ...plainTask, stopGraceMs: 1_000 }, 20_000), overAfterMs)
   for (const [drift, own] of [
     [0.99, 1.01],
@@ -58,7 +58,7 @@ t.test('the wait is the time without a manager, the grace, what clocks may diffe
     t.ok(overAfterMs / own > 21_000 / drift, `the worker's clock at ${drift}, ours at ${own}`)
 })
 
-t.test('a task on a node that is down is replaced when its time is over: prepared before, started then', async (t) => {
+t.test('the replacement of a task on a down node prepares early and starts when the fence expires', async (t) => {
   const { cluster, web, node, cut, pass, starts } = lone()
   cut()
   cluster.nowMs += 8_000
@@ -72,14 +72,14 @@ t.test('a task on a node that is down is replaced when its time is over: prepare
   t.ok(starts())
 })
 
-t.test('one that need not be fenced is replaced at once', async (t) => {
+t.test('a task without self-fencing is replaced at once', async (t) => {
   const { cluster, node, starts } = lone({ task: { command: ['x'] } })
   cluster.nodeState(node, 'down')
   cluster.settle()
   t.ok(starts())
 })
 
-t.test('a new leader counts from its own beginning', async (t) => {
+t.test('a new leader counts silence from the start of its term', async (t) => {
   const { cluster, node, pass, starts } = lone()
   cluster.nodeState(node, 'down')
   pass(overAfterMs - 1)
@@ -103,7 +103,7 @@ t.test('a wall clock that is set ahead by a day starts nothing', async (t) => {
   t.notOk(starts())
 })
 
-t.test('its own word that it is over ends the wait', async (t) => {
+t.test('the node’s report that the task has stopped ends the wait', async (t) => {
   const { cluster, node, first, cut, pass, starts } = lone({ restart: { delayMs: 0 } })
   cut()
   cluster.nodeState(node, 'down')
@@ -114,7 +114,7 @@ t.test('its own word that it is over ends the wait', async (t) => {
   t.ok(starts())
 })
 
-t.test('back before its time is over, it goes on, and its replacement leaves no trace', async (t) => {
+t.test('if the node returns before the fence expires, the task continues and its replacement is removed', async (t) => {
   const { cluster, web, node, cut, pass } = lone()
   cut()
   cluster.nodeState(node, 'down')
@@ -142,13 +142,13 @@ t.test('a node that is drained, or a service that is updated, while the node is 
       cluster.plan()
     }
     t.notOk(starts(), change)
-    // A predecessor whose node is not down is waited for at least a minute besides, as any other.
+    // The usual one-minute wait for a predecessor also applies, because the node is not down.
     pass(60_000)
     t.ok(starts(), change)
   }
 })
 
-t.test('on a node that is heard it is waited for without an end, other than one that is not fenced', async (t) => {
+t.test('on a reachable node, only a self-fencing predecessor is waited for indefinitely', async (t) => {
   for (const isFenced of [true, false]) {
     const { cluster, web, node, starts } = lone({ task: isFenced ? task : { command: ['x'], stopGraceMs: 1_000 } })
     cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
@@ -166,7 +166,7 @@ t.test('on a node that is heard it is waited for without an end, other than one 
   }
 })
 
-t.test('a node removed by force may run its task for as long as before, and no history is too short to know it', async (t) => {
+t.test('the fence still applies after a forced node removal, whatever the history limit', async (t) => {
   for (const taskHistory of [undefined, 0]) {
     const { cluster, node, cut, pass, starts } = lone({}, taskHistory)
     cut()
@@ -182,7 +182,7 @@ t.test('a node removed by force may run its task for as long as before, and no h
   }
 })
 
-t.test('a slot that is given up and taken again waits for what it had', async (t) => {
+t.test('a slot that is scaled away and back waits for its earlier task', async (t) => {
   const { cluster, web, node, cut, pass, starts } = lone()
   cut()
   cluster.nodeState(node, 'down')
@@ -196,7 +196,7 @@ t.test('a slot that is given up and taken again waits for what it had', async (t
   t.ok(starts())
 })
 
-t.test('what counts is what the task was started with, not what its service says now', async (t) => {
+t.test('fencing follows the task’s own spec version, not the current spec', async (t) => {
   const { cluster, web, node, cut, pass, starts } = lone()
   cut()
   cluster.nodeState(node, 'down')
@@ -207,7 +207,7 @@ t.test('what counts is what the task was started with, not what its service says
   t.ok(starts())
 })
 
-t.test('a node that no longer meets its constraints stops it first, instead of having it called over', async (t) => {
+t.test('a self-fencing task on an unsuitable node is shut down rather than marked rejected', async (t) => {
   const { cluster, web, node, first, starts } = lone({ placement: { constraints: ['node.labels.disk != hdd'] } })
   cluster.apply({ op: 'node.update', id: node, labels: { disk: 'hdd' } })
   const obeys = (task: Task): boolean => task.node !== node
@@ -221,7 +221,7 @@ t.test('a node that no longer meets its constraints stops it first, instead of h
   t.ok(starts())
 })
 
-t.test('a node that comes back after more than a day keeps no place of its own waiting for ever', async (t) => {
+t.test('a node that returns after more than a day does not block its former slots', async (t) => {
   const { cluster, web, node, cut, pass } = lone()
   cut()
   cluster.nodeState(node, 'down')

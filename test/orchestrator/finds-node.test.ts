@@ -1,4 +1,4 @@
-// Random clusters in which some nodes lack what a service needs, which only trying shows.
+// Random clusters in which some nodes cannot run a service. The scheduler finds that out only by trying.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
@@ -8,7 +8,7 @@ import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 interface Demand {
   readonly replicas: number
-  /** Whether node i can run it; nodes beyond the list cannot. */
+  /** Whether node i can run the service. Nodes beyond the list cannot. */
   readonly able: readonly boolean[]
   readonly restart: RestartPolicy
   readonly spread: boolean
@@ -51,7 +51,7 @@ class Trial {
     return node !== undefined && this.services.get(service)?.able[this.nodes.indexOf(node)] === true
   }
 
-  /** Every task that is on a node which cannot run it ends there: refused while it prepares, or a moment after its start. */
+  /** Ends every task on an unsuitable node, either by rejection or by an early failure. */
   #endHopeless(): boolean {
     const from = this.#end === 'rejected' ? 'assigned' : 'running'
     const hopeless = [...this.cluster.tables.tasks()].filter((task) => task.observed === from && !this.canRun(task))
@@ -59,7 +59,7 @@ class Trial {
     return hopeless.length > 0
   }
 
-  /** Answers the number of attempts when all is quiet. */
+  /** Runs until nothing changes and returns the number of attempts. */
   run(): number {
     const { cluster } = this
     for (let round = 0; round < 5_000; round++) {
@@ -112,7 +112,7 @@ for (const [end, policy] of [
   })
 }
 
-t.test('what every node rejects is tried on each, and then as often as its policy says', async (t) => {
+t.test('a task that every node rejects is tried on each node, then as often as its policy allows', async (t) => {
   for (const [attemptsMax, nodes, attempts] of [
     [3, 1, 4],
     [3, 2, 4],
@@ -125,6 +125,6 @@ t.test('what every node rejects is tried on each, and then as often as its polic
     )
     t.equal(trial.run(), attempts, `${attemptsMax} restarts, ${nodes} nodes`)
     trial.cluster.nowMs += 24 * 3_600_000
-    t.same(trial.cluster.pass(), [], 'and it rests')
+    t.same(trial.cluster.pass(), [], 'no further attempt follows')
   }
 })

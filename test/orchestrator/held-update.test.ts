@@ -3,7 +3,7 @@ import type { Task } from '../../lib/model/task.js'
 import { heldUpdate } from '../../lib/orchestrator/index.js'
 import { BenchCluster } from './bench-cluster.js'
 
-t.test('a task that is not replaced says what its successor lacks, and nothing while it may be replaced', async (t) => {
+t.test('a task reports why its replacement fits nowhere, but only while the update is blocked', async (t) => {
   const cluster = new BenchCluster()
   const [node] = cluster.nodes(2) as [string]
   const web = cluster.service('web', { replicas: 2 })

@@ -18,9 +18,9 @@ function fail(cluster: BenchCluster, web: string, slot = 1): void {
 }
 
 const picture = (cluster: BenchCluster, web: string): string[] =>
-  cluster.wished(web).map(({ slot, generation, observed }) => `${slot}.${generation} ${observed}`)
+  cluster.meantToRun(web).map(({ slot, generation, observed }) => `${slot}.${generation} ${observed}`)
 
-t.test('a new try starts what gave up, leaves what runs, and all attempts count anew', async (t) => {
+t.test('a new try restarts exhausted slots, keeps running tasks, and resets the attempts', async (t) => {
   const { cluster: c, web } = cluster({ attemptsMax: 1, delayMs: 1_000 }, 2)
   fail(c, web)
   fail(c, web)

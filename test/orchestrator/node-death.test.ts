@@ -6,7 +6,7 @@ import { BenchCluster } from './bench-cluster.js'
 
 const newest = (cluster: BenchCluster, web: string): Task => cluster.inSlot(web, 1).at(-1) as Task
 
-/** A node dies a second after the task began there; answers how long the next attempt waits. */
+/** Kills the task's node after one more second. Returns the delay before the next attempt. */
 function die(cluster: BenchCluster, web: string): number {
   cluster.nowMs += 1_000
   cluster.nodeState(newest(cluster, web).node as string, 'down')
@@ -26,7 +26,7 @@ t.test('a task that takes its node with it is moved at once the first time, then
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '8 nodes died while they ran it')
   cluster.nowMs += 60_000
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), undefined, 'it runs well now')
-  t.equal(deathsText(cluster.tables, cluster.inSlot(web, 1)[1] as Task, cluster.nowMs), undefined, 'of the newest attempt alone')
+  t.equal(deathsText(cluster.tables, cluster.inSlot(web, 1)[1] as Task, cluster.nowMs), undefined, 'only the newest attempt has the explanation')
 })
 
 t.test('nodes that die after a minute or more are no fault of the task', async (t) => {
@@ -65,7 +65,7 @@ t.test('a lone node that loses its power again and again runs its task each time
   t.match(slotEnd(cluster.tables, web, 1), { kind: 'exhausted' })
 })
 
-t.test('peers that are stopped in order, one after the other, delay nothing', async (t) => {
+t.test('graceful shutdowns of several peers in a row cause no delay', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(4)
   const web = cluster.service('web', { restart: { when: 'none' } })

@@ -23,16 +23,16 @@ t.test('of each slot the newest ended tasks are kept, as many as the setting say
   t.same(generations(cluster, web), [4, 5, 6, 7])
 })
 
-t.test('a history of none keeps only what runs', async (t) => {
+t.test('a history limit of 0 keeps only running tasks', async (t) => {
   const { cluster, web } = crashing(0, 3)
   t.same(generations(cluster, web), [3, 4], 'with the last failure on each node, until the task ran for a minute')
   cluster.settleWithin()
   t.same(generations(cluster, web), [4])
 })
 
-t.test('the last task of a slot at rest is kept, even with no history', async (t) => {
+t.test('the last task of an ended slot is kept, even with a history limit of 0', async (t) => {
   const { cluster, web } = crashing(0, 3, { restart: { delayMs: 0, attemptsMax: 2 } })
-  t.same(generations(cluster, web), [1, 2, 3], 'with what its attempts are counted by')
+  t.same(generations(cluster, web), [1, 2, 3], 'the tasks needed to count attempts are kept too')
   const finished = crashing(0, 1, { restart: { when: 'none' } })
   t.same(generations(finished.cluster, finished.web), [1])
 })
@@ -66,7 +66,7 @@ t.test('on a down node, a task to be removed waits for the node to return', asyn
   t.equal(cluster.tables.taskCount(), 0)
 })
 
-t.test('on a down node, tasks are given up after 24 hours, not earlier', async (t) => {
+t.test('tasks on a down node are orphaned after 24 hours, not earlier', async (t) => {
   const { cluster, web } = crashing(5, 0)
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.nodeState(node, 'down')
@@ -82,7 +82,7 @@ t.test('on a down node, tasks are given up after 24 hours, not earlier', async (
   t.same(cluster.picture(web), ['1.1 shutdown orphaned', '1.2 running pending'])
 })
 
-t.test('a wall clock that jumps a day gives nobody up who was heard within the hour', async (t) => {
+t.test('a wall clock jump of a day orphans no task of a node that made contact within the hour', async (t) => {
   const { cluster, web } = crashing(5, 0)
   const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
   cluster.nodeState(node, 'down')
@@ -98,7 +98,7 @@ t.test('a wall clock that jumps a day gives nobody up who was heard within the h
 })
 
 t.test(
-  'a wall clock that was a year ahead as the node went down, and was put right, keeps nobody waiting for a year',
+  'tasks are orphaned after a day even if the wall clock was a year ahead when their node went down',
   async (t) => {
     const { cluster, web } = crashing(5, 0)
     const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]

@@ -9,7 +9,7 @@ import type { View } from '../../lib/store/view.js'
 import { BenchCluster } from './bench-cluster.js'
 import { VirtualClock } from './virtual-clock.js'
 
-/** A reconciler over real tables: what it submits is applied, unless the test says otherwise. */
+/** A reconciler over real tables. Its commands are applied unless the test sets `onSubmit`. */
 class Bench {
   readonly cluster = new BenchCluster()
   readonly clock = new VirtualClock()
@@ -59,7 +59,7 @@ class Bench {
 }
 
 t.test(
-  'nothing is planned before the tables hold all that earlier leaders decided, however often that has to be asked',
+  'nothing is planned until the leader has caught up, even if catching up needs retries',
   async (t) => {
     const bench = new Bench()
     bench.cluster.nodes(2)
@@ -74,7 +74,7 @@ t.test(
     asked[0]?.reject(new Error('no quorum'))
     await bench.clock.advance(1_000)
     t.same([bench.submitted.length, asked.length, bench.log], [0, 2, ['no quorum']])
-    // What the leader before decided, and this one sees only now.
+    // The previous leader's commands are applied only now.
     bench.apply({ op: 'tasks.create', service: 'web000000000', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' })
     asked[1]?.resolve()
     await bench.clock.advance(1_000)
@@ -98,7 +98,7 @@ t.test('a reconciler that is stopped before it has caught up ends, and has plann
   t.equal(await bench.reconciler.ended, undefined)
 })
 
-t.test('it fills a service, places it, and then sleeps', async (t) => {
+t.test('the reconciler creates and places a service’s tasks, then sleeps', async (t) => {
   const bench = new Bench()
   bench.cluster.nodes(3)
   const web = bench.cluster.service('web', { replicas: 3 })
@@ -116,7 +116,7 @@ t.test('it fills a service, places it, and then sleeps', async (t) => {
   await bench.reconciler.stop()
 })
 
-t.test('while nothing changes it looks at the tables once a minute', async (t) => {
+t.test('an idle reconciler plans once a minute', async (t) => {
   const bench = new Bench()
   bench.cluster.nodes(3)
   bench.cluster.service('web', { replicas: 3 })
@@ -132,7 +132,7 @@ t.test('while nothing changes it looks at the tables once a minute', async (t) =
   await bench.reconciler.stop()
 })
 
-t.test('a change wakes it; many changes at once wake it once', async (t) => {
+t.test('a burst of changes wakes the reconciler once', async (t) => {
   const bench = await new Bench().start()
   await bench.clock.advance(10)
   let passes = 0
@@ -146,7 +146,7 @@ t.test('a change wakes it; many changes at once wake it once', async (t) => {
   await bench.reconciler.stop()
 })
 
-t.test('it wakes by itself when a delay is over', async (t) => {
+t.test('the reconciler wakes when a delay ends', async (t) => {
   const bench = new Bench()
   bench.cluster.nodes(1)
   const web = bench.cluster.service('web', { restart: { delayMs: 5_000 } })
@@ -155,9 +155,9 @@ t.test('it wakes by itself when a delay is over', async (t) => {
   const [task] = bench.cluster.tasks(web) as [Task]
   bench.apply({ op: 'tasks.observe', updates: [{ task: task.handle, state: 'failed', message: 'exit code 1' }] })
   await bench.clock.advance(4_990)
-  t.equal(bench.cluster.wished(web)[0]?.desired, 'ready')
+  t.equal(bench.cluster.meantToRun(web)[0]?.desired, 'ready')
   await bench.clock.advance(20)
-  t.equal(bench.cluster.wished(web)[0]?.desired, 'running')
+  t.equal(bench.cluster.meantToRun(web)[0]?.desired, 'running')
   await bench.reconciler.stop()
 })
 
@@ -190,7 +190,7 @@ for (const [name, fail] of [
   ['a command that fails', () => Promise.reject(new Error('no quorum'))],
   ['a command that is refused', () => Promise.resolve({ ok: false, code: 'ERR_SKEIN_NOT_FOUND', message: 'no quorum' })],
 ] as const) {
-  t.test(`after ${name} it waits longer each time, and then plans anew`, async (t) => {
+  t.test(`after ${name} the reconciler backs off and plans again`, async (t) => {
     const bench = new Bench()
     bench.cluster.nodes(1)
     const web = bench.cluster.service('web')
@@ -228,7 +228,7 @@ t.test('after stop nothing runs, fires or listens, even with a command under way
   t.equal(bench.submitted.length, 1)
 })
 
-t.test('stopped while asleep, and stopped before it began', async (t) => {
+t.test('the reconciler can be stopped while asleep or before it starts', async (t) => {
   const bench = await new Bench().start()
   await bench.clock.advance(10)
   await bench.reconciler.stop()
@@ -250,7 +250,7 @@ t.test('a planner that fails ends the loop loudly', async (t) => {
   await bench.reconciler.stop()
 })
 
-t.test('it knows why a task waits, and forgets it when the task is placed', async (t) => {
+t.test('the reconciler reports why a task is pending until the task is placed', async (t) => {
   const bench = new Bench()
   const node = bench.cluster.node('n', { labels: { disk: 'hdd' } })
   const web = bench.cluster.service('web', { placement: { constraints: ['node.labels.disk == ssd'] } })
@@ -267,7 +267,7 @@ t.test('it knows why a task waits, and forgets it when the task is placed', asyn
   await bench.reconciler.stop()
 })
 
-t.test('a long plan lets others run every 8 ms', async (t) => {
+t.test('a long plan yields to the event loop every 8 ms', async (t) => {
   const bench = new Bench()
   for (const letter of 'abcdefghijklmnopqrst') bench.cluster.service(letter, { replicas: 0 })
   // Looking at a service takes 3 ms here.
@@ -315,7 +315,7 @@ t.test('the next leader goes on where the last one stopped', async (t) => {
   )
 })
 
-t.test('a command of which nobody knows whether it happens is waited for: its places are not filled twice', async (t) => {
+t.test('after a command with an unknown outcome the reconciler catches up, so no slot is filled twice', async (t) => {
   const bench = new Bench()
   bench.cluster.nodes(2)
   const web = bench.cluster.service('web', { replicas: 1 })
@@ -325,7 +325,7 @@ t.test('a command of which nobody knows whether it happens is waited for: its pl
     bench.onSubmit = undefined
     throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', 'the deadline passed before it was applied', { requestId: 'r' })
   }
-  // What comes after it in the log is applied after it.
+  // The barrier follows the command in the log, so the command is applied first.
   bench.caughtUp = async () => {
     if (inTheLog.length > 0) bench.apply(...inTheLog)
     inTheLog = []
@@ -336,7 +336,7 @@ t.test('a command of which nobody knows whether it happens is waited for: its pl
   await bench.reconciler.stop()
 })
 
-t.test('a cluster that was stopped spreads its tasks again, and waits no longer than a moment for who stays away', async (t) => {
+t.test('a restarted cluster spreads its tasks again, and waits only briefly for missing nodes', async (t) => {
   for (const isOneAway of [false, true]) {
     const bench = new Bench()
     const nodes = bench.cluster.nodes(3)

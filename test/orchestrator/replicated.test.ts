@@ -28,7 +28,7 @@ t.test('a new service gets its slots from 1 in one operation', async (t) => {
 
 t.test('scaling up fills the lowest free slots and touches no other task', async (t) => {
   const { cluster, web } = running(4)
-  const [, second] = cluster.wished(web) as [Task, Task]
+  const [, second] = cluster.meantToRun(web) as [Task, Task]
   cluster.apply({ op: 'tasks.desire', tasks: [second.handle], desired: 'remove' })
   cluster.observe(second, 'shutdown')
   cluster.apply({ op: 'tasks.remove', tasks: [second.handle] })
@@ -49,33 +49,33 @@ t.test('scaling up fills the lowest free slots and touches no other task', async
 
 t.test('scaling down takes from the most crowded nodes, high slots first', async (t) => {
   const { cluster, web } = running(7)
-  t.same(nodesOf(cluster.wished(web)), ['n0', 'n1', 'n2', 'n0', 'n1', 'n2', 'n0'])
+  t.same(nodesOf(cluster.meantToRun(web)), ['n0', 'n1', 'n2', 'n0', 'n1', 'n2', 'n0'])
   cluster.update(web, { replicas: 6 })
   cluster.plan()
-  t.same(slotsOf(cluster.wished(web)), [1, 2, 3, 4, 5, 6], 'n0 had three')
+  t.same(slotsOf(cluster.meantToRun(web)), [1, 2, 3, 4, 5, 6], 'n0 had three')
   cluster.update(web, { replicas: 3 })
   cluster.plan()
-  t.same(nodesOf(cluster.wished(web)), ['n0', 'n1', 'n2'])
-  t.same(cluster.tasks(web).filter(({ desired }) => desired === 'remove').length, 4, 'wished removed until they have ended')
+  t.same(nodesOf(cluster.meantToRun(web)), ['n0', 'n1', 'n2'])
+  t.same(cluster.tasks(web).filter(({ desired }) => desired === 'remove').length, 4, 'the tasks stay marked for removal until they have ended')
   cluster.settle()
   t.equal(cluster.tasks(web).length, 3, 'and then forgotten')
 })
 
-t.test('scaling down prefers what does not run and what has no node', async (t) => {
+t.test('scaling down first removes tasks that have no node or are not running', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(2)
   const web = cluster.service('web', { replicas: 5, placement: { maxPerNode: 2 } })
   cluster.plan()
-  const [one, two, three] = cluster.wished(web) as Task[]
-  t.equal(cluster.wished(web)[4]?.node, undefined)
+  const [one, two, three] = cluster.meantToRun(web) as Task[]
+  t.equal(cluster.meantToRun(web)[4]?.node, undefined)
   for (const task of [two, three]) cluster.observe(task as Task, 'running')
   cluster.nowMs += provenMs
   cluster.update(web, { replicas: 4, placement: { maxPerNode: 2 } })
   cluster.planServices()
-  t.same(slotsOf(cluster.wished(web)), [1, 2, 3, 4], 'the one without a node went first')
+  t.same(slotsOf(cluster.meantToRun(web)), [1, 2, 3, 4], 'the one without a node went first')
   cluster.update(web, { replicas: 2, placement: { maxPerNode: 2 } })
   cluster.planServices()
-  t.same(slotsOf(cluster.wished(web)), [2, 3], 'running ones stay, one per node')
+  t.same(slotsOf(cluster.meantToRun(web)), [2, 3], 'running ones stay, one per node')
   t.equal(one?.observed, 'assigned')
 })
 
@@ -102,7 +102,7 @@ t.test('a removed service leaves nothing behind once its tasks have ended', asyn
 
 t.test('tasks of a down node are replaced at once elsewhere, without delay and without waiting', async (t) => {
   const { cluster, web } = running(3)
-  const [lost] = cluster.wished(web) as [Task]
+  const [lost] = cluster.meantToRun(web) as [Task]
   cluster.nodeState(lost.node as string, 'down')
   cluster.plan()
   const [old, next] = cluster.inSlot(web, 1) as [Task, Task]
@@ -117,14 +117,14 @@ t.test('tasks of a down node are replaced at once elsewhere, without delay and w
 
 t.test('tasks of a removed node are replaced at once', async (t) => {
   const { cluster, web } = running(3)
-  cluster.apply({ op: 'node.remove', id: cluster.wished(web)[0]?.node as string })
+  cluster.apply({ op: 'node.remove', id: cluster.meantToRun(web)[0]?.node as string })
   cluster.plan()
   t.same(cluster.picture(web).slice(0, 2), ['1.1 shutdown orphaned', '1.2 running assigned'])
 })
 
 t.test('tasks of a draining node move, each starting when the old one has stopped', async (t) => {
   const { cluster, web } = running(3)
-  const node = cluster.wished(web)[0]?.node as string
+  const node = cluster.meantToRun(web)[0]?.node as string
   cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
   cluster.plan()
   t.same(cluster.picture(web).slice(0, 2), ['1.1 shutdown running', '1.2 ready assigned'])
@@ -138,7 +138,7 @@ t.test('tasks of a draining node move, each starting when the old one has stoppe
 
 t.test('a drained node that then goes down holds its replacements up no longer', async (t) => {
   const { cluster, web } = running(1)
-  const node = cluster.wished(web)[0]?.node as string
+  const node = cluster.meantToRun(web)[0]?.node as string
   cluster.apply({ op: 'node.update', id: node, availability: 'drain' })
   cluster.plan()
   cluster.nodeState(node, 'down')
@@ -149,14 +149,14 @@ t.test('a drained node that then goes down holds its replacements up no longer',
 for (const quiet of ['pause', 'unknown'] as const) {
   t.test(`tasks of a node that is in ${quiet} stay`, async (t) => {
     const { cluster, web } = running(3)
-    const id = cluster.wished(web)[0]?.node as string
+    const id = cluster.meantToRun(web)[0]?.node as string
     if (quiet === 'pause') cluster.apply({ op: 'node.update', id, availability: 'pause' })
     else cluster.nodeState(id, 'unknown')
     t.same(cluster.pass(), [])
   })
 }
 
-t.test('two tasks wished to run in one slot become one: that which got further', async (t) => {
+t.test('of two live tasks in one slot, the more advanced task stays', async (t) => {
   const { cluster, web } = running(1)
   cluster.apply({ op: 'tasks.create', service: web, specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' })
   cluster.plan()
@@ -165,8 +165,8 @@ t.test('two tasks wished to run in one slot become one: that which got further',
 
 t.test('a plan cut off after its first operation is completed by the next plan', async (t) => {
   const { cluster, web } = running(2)
-  cluster.observe(cluster.wished(web)[0] as Task, 'failed')
-  cluster.apply({ op: 'tasks.desire', tasks: [cluster.wished(web)[0]?.handle as number], desired: 'shutdown' })
+  cluster.observe(cluster.meantToRun(web)[0] as Task, 'failed')
+  cluster.apply({ op: 'tasks.desire', tasks: [cluster.meantToRun(web)[0]?.handle as number], desired: 'shutdown' })
   t.match(cluster.planServices(), [{ op: 'tasks.create', slotFrom: 1, desired: 'ready', startAfterMs: cluster.nowMs + 5_000 }])
 })
 
@@ -176,7 +176,7 @@ t.test('when every node is gone tasks wait, and run again when one returns', asy
   for (const id of nodes) cluster.nodeState(id, 'down')
   cluster.plan()
   t.same(
-    cluster.wished(web).map(({ observed }) => observed),
+    cluster.meantToRun(web).map(({ observed }) => observed),
     ['pending', 'pending'],
   )
   cluster.nodeState(nodes[0] as string, 'ready')

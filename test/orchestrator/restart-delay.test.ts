@@ -3,7 +3,7 @@ import type { RestartPolicy } from '../../lib/model/service.js'
 import type { Task, TaskState } from '../../lib/model/task.js'
 import { BenchCluster } from './bench-cluster.js'
 
-/** Lets a task end `livesMs` after each start; answers the pauses between an end and the next start. */
+/** Ends the task `livesMs` after each start. Returns the delays between each end and the next start. */
 function pauses(restart: RestartPolicy, lives: readonly number[], end: TaskState = 'failed', latencyMs = 0): number[] {
   const cluster = new BenchCluster()
   cluster.nodes(1)
@@ -27,12 +27,12 @@ t.test('without a limit delays double up to a minute, and start anew after a min
   t.same(pauses({ delayMs: 1_000 }, times(8, 59_000)), [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000])
 })
 
-t.test('delays are never below the one asked for', async (t) => {
+t.test('delays are never below the configured delay', async (t) => {
   t.same(pauses({ delayMs: 300_000 }, times(3, 100)), [300_000, 300_000, 300_000])
   t.same(pauses({ delayMs: 45_000 }, times(3, 100)), [45_000, 60_000, 60_000])
 })
 
-t.test('a delay of nothing grows too: a crash loop must not fill the log', async (t) => {
+t.test('a delay of 0 grows too, so that a crash loop cannot fill the log', async (t) => {
   t.same(pauses({ delayMs: 0 }, times(5, 10)), [0, 100, 200, 400, 800])
 })
 

@@ -35,7 +35,7 @@ const restarts: readonly (readonly [RestartPolicy['when'], TaskState, 'again' | 
   ['on-failure', 'rejected', 'again'],
   ['none', 'complete', 'finished'],
   ['none', 'failed', 'exhausted'],
-  // It never began, and the other node was not asked yet.
+  // The task never started, and the other node has not been tried yet.
   ['none', 'rejected', 'again'],
 ]
 for (const [when, state, expected] of restarts) {
@@ -72,7 +72,7 @@ t.test('a replacement prepares during the delay and runs when it is over, also u
   t.equal(cluster.wakeAtMs(), undefined)
 })
 
-t.test('what is refused while it waits for its delay is not tried again before the delay is over', async (t) => {
+t.test('a task rejected during its delay is not retried before the delay ends', async (t) => {
   const { cluster, web } = running({ delayMs: 3_000 }, { nodes: 1 })
   const rejected = (): void => {
     cluster.observe(newest(cluster, web), 'rejected', 'no such command')
@@ -90,7 +90,7 @@ t.test('what is refused while it waits for its delay is not tried again before t
   t.ok(generation >= 10 && generation <= 30, `${generation} attempts in ten minutes: one a minute in the end`)
 })
 
-t.test('a wall clock that is put back by an hour makes no delay longer than twice what it is', async (t) => {
+t.test('setting the wall clock back by an hour does not change a restart delay', async (t) => {
   for (const when of ['while it waits', 'before the failure is seen'] as const) {
     const { cluster, web } = running({ delayMs: 3_000 })
     cluster.observe(newest(cluster, web), 'failed')
@@ -115,7 +115,7 @@ t.test('a wall clock that is put back by an hour makes no delay longer than twic
   t.same(cluster.pass(), [], 'another leader whose clock is a little behind keeps the delay')
 })
 
-t.test('attempts counted while the wall clock was a day ahead are not those of today', async (t) => {
+t.test('attempts made while the wall clock was a day ahead still leave the restart window', async (t) => {
   const { cluster, web } = running({ attemptsMax: 3, windowMs: 600_000, delayMs: 0 })
   cluster.nowMs += 24 * 3_600_000
   for (let attempt = 0; attempt < 3; attempt++) endAndRestart(cluster, web, 'failed')
@@ -173,7 +173,7 @@ t.test('with a window only recent attempts count', async (t) => {
   t.same(cluster.pass(), [], 'and time alone does not revive it')
 })
 
-t.test('losing nodes is no crash loop: neither delay nor attempt', async (t) => {
+t.test('losing a node costs neither a delay nor an attempt', async (t) => {
   const { cluster, web } = running({ attemptsMax: 1, delayMs: 60_000 })
   for (let loss = 1; loss <= 3; loss++) {
     const node = newest(cluster, web).node as string
@@ -187,7 +187,7 @@ t.test('losing nodes is no crash loop: neither delay nor attempt', async (t) => 
   t.equal(newest(cluster, web).observed, 'running', 'the one restart is still there')
 })
 
-t.test('a failure told only after the task was replaced is no attempt', async (t) => {
+t.test('a failure reported after the task was replaced does not count as an attempt', async (t) => {
   const { cluster, web } = running({ attemptsMax: 1, delayMs: 0 })
   const lost = newest(cluster, web)
   cluster.nodeState(lost.node as string, 'down')
@@ -297,7 +297,7 @@ t.test('a finished slot runs again for another program, not for another placemen
   t.equal(newest(cluster, web).observed, 'running')
 })
 
-t.test("restart 'none' holds for a task that an update let stay, if it fails", async (t) => {
+t.test("restart 'none' applies to a task that was kept through an update and then fails", async (t) => {
   for (const how of ['lost', 'failed'] as const) {
     const cluster = new BenchCluster()
     const node = cluster.node('a')

@@ -17,11 +17,11 @@ function lost(until: TaskState, shape: ServiceShape = {}): Lost {
   cluster.node('a')
   const web = cluster.service('web', { replicas: 1, ...shape })
   cluster.settle()
-  const node = cluster.wished(web)[0]?.node as string
+  const node = cluster.meantToRun(web)[0]?.node as string
   if (until !== 'pending') cluster.node('b')
   cluster.nodeState(node, 'down')
   cluster.plan()
-  if (until !== 'pending' && until !== 'assigned') cluster.observe(cluster.wished(web)[0] as Task, until)
+  if (until !== 'pending' && until !== 'assigned') cluster.observe(cluster.meantToRun(web)[0] as Task, until)
   return { cluster, web, node }
 }
 
@@ -45,7 +45,7 @@ for (const [replacement, outcome] of returns) {
   })
 }
 
-t.test('a replacement that runs ends the wish for what it replaced, while that node is still down', async (t) => {
+t.test('a running replacement shuts down the old task while its node is still down', async (t) => {
   const { cluster, web, node } = lost('running')
   cluster.plan()
   t.same(cluster.picture(web), ['1.1 shutdown running', '1.2 running running'])
@@ -54,7 +54,7 @@ t.test('a replacement that runs ends the wish for what it replaced, while that n
   t.same(cluster.picture(web), ['1.1 shutdown running', '1.2 running running'])
 })
 
-t.test('a task that ended while its node was away is not what comes back', async (t) => {
+t.test('a task that ended while its node was down is not revived', async (t) => {
   const { cluster, web, node } = lost('preparing')
   cluster.observe(cluster.inSlot(web, 1)[0] as Task, 'failed', 'the peer restarted')
   cluster.nodeState(node, 'ready')
@@ -69,16 +69,16 @@ t.test('a task that went on and fails later is restarted by the policy, as if it
   cluster.observe(cluster.inSlot(web, 1)[0] as Task, 'failed')
   const failedMs = cluster.nowMs
   cluster.settle()
-  const next = cluster.wished(web)[0] as Task
+  const next = cluster.meantToRun(web)[0] as Task
   t.equal(next.startAfterMs, failedMs + 5_000, 'with the delay')
   cluster.nowMs += 5_000
   cluster.settle()
   cluster.observe(next, 'failed')
   cluster.settle()
-  t.equal(cluster.wished(web).length, 0, 'and its failure counted as an attempt')
+  t.equal(cluster.meantToRun(web).length, 0, 'and its failure counted as an attempt')
 })
 
-t.test('what is outdated, drained or no longer wanted does not come back', async (t) => {
+t.test('an outdated, drained or removed task does not continue when its node returns', async (t) => {
   const updated = lost('pending')
   updated.cluster.update(updated.web, { replicas: 1, task: { command: ['next'] } })
   updated.cluster.plan()
@@ -95,9 +95,9 @@ t.test('what is outdated, drained or no longer wanted does not come back', async
   t.match(scaled.cluster.inSlot(scaled.web, 1)[0], { desired: 'remove' })
 })
 
-t.test('a place that is taken twice over by lost nodes keeps every attempt that may come back, and one that does', async (t) => {
+t.test('a slot that loses two nodes keeps both attempts, and continues with the first to return', async (t) => {
   const { cluster, web, node } = lost('running')
-  const second = cluster.wished(web)[0] as Task
+  const second = cluster.meantToRun(web)[0] as Task
   cluster.nodeState(second.node as string, 'down')
   cluster.plan()
   t.same(cluster.picture(web), ['1.1 running running', '1.2 running running', '1.3 ready pending'])
@@ -108,10 +108,10 @@ t.test('a place that is taken twice over by lost nodes keeps every attempt that 
 
 type Step =
   | { readonly type: 'down' | 'up'; readonly node: number }
-  /** Every so-manieth task gets one state further. */
+  /** Every nth task advances by one state. */
   | { readonly type: 'obey'; readonly every: number }
 
-t.test('whichever nodes come and go, a node that returns loses no running task whose place nobody else fills', async () => {
+t.test('a returning node keeps every running task that has not been replaced', async () => {
   const step: fc.Arbitrary<Step> = fc.oneof(
     fc.record({ type: fc.constantFrom('down' as const, 'up' as const), node: fc.nat(3) }),
     fc.record({ type: fc.constant('obey' as const), every: fc.integer({ min: 1, max: 3 }) }),
@@ -125,7 +125,7 @@ t.test('whichever nodes come and go, a node that returns loses no running task w
       for (const step of steps) {
         if (step.type === 'obey') cluster.obey(({ handle }) => handle % step.every === 0)
         else cluster.nodeState(nodes[step.node] as string, step.type === 'up' ? 'ready' : 'down')
-        // Only those: what was wished away before was replaced by one that ran.
+        // Ignore tasks that were already shut down, because a running task replaced them.
         const wanted = cluster
           .running(web)
           .filter(
@@ -136,7 +136,7 @@ t.test('whichever nodes come and go, a node that returns loses no running task w
           )
         cluster.plan()
         for (const { handle } of wanted) assert.equal(cluster.tables.task(handle)?.desired, 'running')
-        const slots = cluster.wished(web).map(({ slot }) => slot)
+        const slots = cluster.meantToRun(web).map(({ slot }) => slot)
         assert.equal(new Set(slots).size, slots.length, 'one wished task in a slot, on nodes that are there')
       }
       for (const node of nodes) cluster.nodeState(node, 'ready')
@@ -152,7 +152,7 @@ t.test('whichever nodes come and go, a node that returns loses no running task w
 })
 
 for (const replacement of ['pending', 'assigned', 'ready', 'starting'] as const) {
-  t.test(`a job that completed where nobody heard it, its replacement ${replacement}`, async (t) => {
+  t.test(`a job completes on an unreachable node while its replacement is ${replacement}`, async (t) => {
     const { cluster, web, node } = lost(replacement, { restart: { when: 'on-failure' } })
     cluster.observe(cluster.inSlot(web, 1)[0] as Task, 'complete')
     cluster.nodeState(node, 'ready')
@@ -180,7 +180,7 @@ t.test('a task on a node that was away goes on where its replacements could not 
   cluster.nodeState(node, 'down')
   for (let second = 0; second < 10; second++) {
     cluster.plan()
-    for (const task of cluster.wished(web)) cluster.observe(task, 'rejected', 'no such command')
+    for (const task of cluster.meantToRun(web)) cluster.observe(task, 'rejected', 'no such command')
     cluster.nowMs += 1_000
   }
   cluster.nodeState(node, 'ready')

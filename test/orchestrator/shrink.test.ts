@@ -10,7 +10,7 @@ import { BenchCluster } from './bench-cluster.js'
 
 const slots = (tasks: readonly Task[]): number[] => tasks.map(({ slot }) => slot)
 
-t.test('of tasks that have just started a scale-down keeps all until it is known which run well', async (t) => {
+t.test('a scale-down keeps all newly started tasks until it is known which are stable', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = cluster.service('web', { replicas: 3, restart: { attemptsMax: 1 } })
@@ -26,7 +26,7 @@ t.test('of tasks that have just started a scale-down keeps all until it is known
   t.same(slots(cluster.running(web)), [1, 3], 'at once when one has failed')
 })
 
-t.test('of tasks that all run well the last one goes', async (t) => {
+t.test('among stable tasks the highest slot is removed', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = cluster.service('web', { replicas: 3 })
@@ -44,13 +44,13 @@ t.test('a scale-down does not wait where there is nothing to choose', async (t) 
   cluster.settle()
   cluster.update(web, { replicas: 2, task })
   cluster.settle()
-  t.same(slots(cluster.wished(web)), [1, 2], 'the others have no node')
+  t.same(slots(cluster.meantToRun(web)), [1, 2], 'the others have no node')
   cluster.update(web, { replicas: 0, task })
   cluster.settle()
   t.same(cluster.tasks(web), [])
 })
 
-/** What somebody who waits for the service is told, as a manager shows it. */
+/** The progress that a client waiting for the service would see. */
 function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof outlookOfService> {
   const service = tables.service(id)
   assert.ok(service !== undefined)
@@ -72,11 +72,11 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof outl
 const story = fc.record({
   nodes: fc.integer({ min: 1, max: 3 }),
   good: fc.integer({ min: 1, max: 4 }),
-  /** Where the slots stand whose process ends soon after each start. */
+  /** The positions of the slots whose process exits soon after each start. */
   bad: fc.uniqueArray(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 2 }),
   attemptsMax: fc.integer({ min: 1, max: 3 }),
   delayMs: fc.constantFrom(0, 50, 5_000),
-  /** From a start to the report of its end. */
+  /** The time from a task's start to the report of its exit. */
   livesMs: fc.integer({ min: 0, max: provenMs - 100 }),
   scaledAtMs: fc.oneof(fc.integer({ min: 0, max: 3_000 }), fc.integer({ min: 0, max: 30_000 })),
   stepMs: fc.integer({ min: 20, max: 90 }),

@@ -19,7 +19,7 @@ const failure = (task: number): Op => ({
   updates: [{ task, state: 'failed', message: 'exited with code 3' }],
 })
 
-const versions = (cluster: BenchCluster, web: string): number[] => cluster.wished(web).map(({ specVersion }) => specVersion)
+const versions = (cluster: BenchCluster, web: string): number[] => cluster.meantToRun(web).map(({ specVersion }) => specVersion)
 
 t.test('a new spec replaces one running slot at a time, the next only when the replacement runs', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
@@ -77,14 +77,14 @@ t.test('slots that do not run are replaced at once, all of them', async (t) => {
   cluster.update(web, { replicas: 4, task: { command: ['v2'] } })
   cluster.plan()
   t.same(versions(cluster, web), [2, 2, 2, 2])
-  t.equal(cluster.tasks(web).length, 4, 'what never ran is no history')
+  t.equal(cluster.tasks(web).length, 4, 'tasks that never ran are not kept as history')
 })
 
 t.test('a slot that waits for a node for the first time does not hold the update up', async (t) => {
   const { cluster, web } = running({ replicas: 3, placement: { maxPerNode: 1 } })
   cluster.update(web, { replicas: 4, placement: { maxPerNode: 1 } })
   cluster.settle()
-  t.equal(cluster.wished(web)[3]?.observed, 'pending')
+  t.equal(cluster.meantToRun(web)[3]?.observed, 'pending')
   cluster.update(web, { replicas: 4, placement: { maxPerNode: 1 }, task: { command: ['v2'] } })
   cluster.settleWithin()
   t.same(versions(cluster, web), [2, 2, 2, 2])
@@ -151,13 +151,13 @@ t.test('another placement moves only the tasks it excludes, one at a time', asyn
   cluster.update(web, { replicas: 3, placement: { constraints: ['node.labels.zone == eu'] } })
   cluster.settleWithin()
   t.same(
-    cluster.wished(web).map(({ node, generation }) => `${node?.slice(0, 3)} ${generation}`),
+    cluster.meantToRun(web).map(({ node, generation }) => `${node?.slice(0, 3)} ${generation}`),
     ['eu1 1', 'eu2 1', 'eu1 2'],
   )
   t.ok(cluster.running(web).every((task) => isCurrent(cluster.tables, task)))
 })
 
-t.test('a lower maxPerNode moves only what is too much', async (t) => {
+t.test('a lower maxPerNode moves only the excess tasks', async (t) => {
   const cluster = new BenchCluster()
   const [first] = cluster.nodes(1) as [string]
   const web = cluster.service('web', { replicas: 3 })
@@ -180,7 +180,7 @@ t.test('a restart policy alone restarts nothing and holds from now on', async (t
   const { cluster, web } = running({ replicas: 2 })
   cluster.update(web, { replicas: 2, restart: { delayMs: 100 } })
   t.same(cluster.pass(), [])
-  cluster.observe(cluster.wished(web)[0] as Task, 'failed')
+  cluster.observe(cluster.meantToRun(web)[0] as Task, 'failed')
   cluster.settle()
   cluster.observe(cluster.inSlot(web, 1).at(-1) as Task, 'failed')
   cluster.planServices()
@@ -194,7 +194,7 @@ t.test('a spec that changes back midway leaves the untouched slots alone', async
   cluster.update(web, { replicas: 3 })
   cluster.settle()
   t.same(
-    cluster.wished(web).map(({ generation }) => generation),
+    cluster.meantToRun(web).map(({ generation }) => generation),
     [3, 1, 1],
   )
 })
@@ -205,7 +205,7 @@ for (const [how, lose] of [
 ] as const) {
   t.test(`a slot whose node ${how}, and that fits nowhere else, does not hold later updates up`, async (t) => {
     const { cluster, web } = running({ replicas: 3, placement: { maxPerNode: 1 } })
-    lose(cluster, cluster.wished(web)[0]?.node as string)
+    lose(cluster, cluster.meantToRun(web)[0]?.node as string)
     cluster.settle()
     t.equal(cluster.running(web).length, 2)
     cluster.update(web, { replicas: 3, placement: { maxPerNode: 1 }, task: { command: ['v2'] } })
@@ -218,10 +218,10 @@ for (const [how, lose] of [
   })
 }
 
-t.test('a slot that began to look for a place while the wall clock was a day ahead holds nothing up for a day', async (t) => {
+t.test('a slot that lost its node while the wall clock was a day ahead does not block updates for a day', async (t) => {
   const { cluster, web } = running({ replicas: 3, placement: { maxPerNode: 1 } })
   cluster.nowMs += 24 * 3_600_000
-  cluster.nodeState(cluster.wished(web)[0]?.node as string, 'down')
+  cluster.nodeState(cluster.meantToRun(web)[0]?.node as string, 'down')
   cluster.settle()
   cluster.nowMs -= 24 * 3_600_000
   cluster.update(web, { replicas: 3, placement: { maxPerNode: 1 }, task: { command: ['v2'] } })
@@ -241,7 +241,7 @@ t.test('a slot whose node lost its label, and that fits nowhere else, does not h
     for (const name of ['a', 'b', 'c']) cluster.node(name, { labels: { zone: 'eu' } })
     const web = cluster.service('web', { ...shape, task })
     cluster.settle()
-    const id = cluster.wished(web)[0]?.node as string
+    const id = cluster.meantToRun(web)[0]?.node as string
     cluster.apply({ op: 'node.update', id, labels: { zone: 'us' } })
     cluster.settle()
     t.equal(cluster.running(web).length, 2)
@@ -284,7 +284,7 @@ t.test('a task that may not be started again and lost its node does not hold the
       cluster.plan()
       cluster.obey()
     }
-    const first = cluster.wished(web)[0] as Task
+    const first = cluster.meantToRun(web)[0] as Task
     if (isLost) cluster.nodeState(first.node as string, 'down')
     else cluster.observe(first, 'failed')
     cluster.settleWithin()
@@ -313,7 +313,7 @@ t.test('a version that crashes soon after its start costs few slots, however oft
   }
 })
 
-t.test('a good version takes its slots in steps that double', async (t) => {
+t.test('a healthy version rolls out in steps that double', async (t) => {
   for (const [replicas, steps] of [
     [1, 0],
     [3, 2],
@@ -330,7 +330,7 @@ t.test('a good version takes its slots in steps that double', async (t) => {
   }
 })
 
-t.test('a clock that was set back holds no update up', async (t) => {
+t.test('setting the wall clock back does not block an update', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
   cluster.update(web, { replicas: 3, task: { command: ['v2'] } })
   cluster.settle()
@@ -339,7 +339,7 @@ t.test('a clock that was set back holds no update up', async (t) => {
   t.same(versions(cluster, web), [2, 2, 2])
 })
 
-t.test('an update where there is no room to spare gives no place to others that wait', async (t) => {
+t.test('on a full cluster, room freed by an update does not go to other services', async (t) => {
   const task = (command: string) => ({ command: [command], resources: { reserve: { cpus: 1 } } })
   const cluster = new BenchCluster()
   cluster.node('a', { cpus: 4 })
@@ -406,13 +406,13 @@ t.test('an update waits for places that nodes will free, however long their task
   cluster.update(web, { replicas: 4, task: task('v2') })
   for (let second = 0; second < 110; second++) {
     cluster.plan()
-    cluster.obey(({ desired }) => desired === 'running') // who is to stop takes its time
+    cluster.obey(({ desired }) => desired === 'running') // stopping tasks are slow to end
     cluster.nowMs += 1_000
   }
   t.equal(cluster.running(web).length, 3)
 })
 
-t.test('tasks that were let stay under a new placement keep their places through an update on a full cluster', async (t) => {
+t.test('tasks kept through a placement change keep their room during an update on a full cluster', async (t) => {
   const shape = (label: string, command: string): ServiceShape => ({
     replicas: 4,
     placement: { constraints: [`node.labels.${label} == eu`] },
@@ -450,7 +450,7 @@ t.test('a task that waits for its turn to move, may not start again, and crashes
   t.same(zones, ['us', 'us', 'us'])
 })
 
-t.test('where no node may take what is asked for, an update costs no task, also with maxPerNode', async (t) => {
+t.test('an update that fits on no node stops no task, even with maxPerNode', async (t) => {
   for (const isPaused of [false, true]) {
     const cluster = new BenchCluster()
     const nodes = cluster.nodes(4, { labels: { zone: 'eu' } })

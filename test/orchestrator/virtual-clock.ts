@@ -35,7 +35,7 @@ export class VirtualClock implements Clock {
     return () => cancel()
   }
 
-  /** Work that takes so long without letting anyone else run. */
+  /** Simulates work that blocks the event loop for `ms`. */
   spend(ms: number): void {
     this.#nowMs += ms
   }

@@ -1,10 +1,10 @@
-/** What people are told of a task that could run and is not told to yet. */
+/** The explanations for a task that is held in desired state `ready`. */
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
 import { waitsFor } from '../../lib/orchestrator/index.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
-/** One running task on node a; node b is free. Tells what holds back whatever comes after it. */
+/** Starts one task on node a and leaves node b free, to examine why the task's successor waits. */
 function lone(shape: ServiceShape) {
   const cluster = new BenchCluster()
   const node = cluster.node('a')
@@ -23,7 +23,7 @@ t.test('a task that runs waits for nothing', async (t) => {
   t.equal(lone({}).told(), undefined)
 })
 
-t.test('the delay after a failure, and for how long still', async (t) => {
+t.test('a task in a restart delay reports the remaining time', async (t) => {
   const { cluster, first, told } = lone({ restart: { delayMs: 9_000 } })
   cluster.observe(first, 'failed')
   cluster.settle()
@@ -35,7 +35,7 @@ t.test('the delay after a failure, and for how long still', async (t) => {
   t.equal(told(), undefined)
 })
 
-t.test('one before it that may still run where nobody hears of it', async (t) => {
+t.test('a task reports a predecessor that may still run on an unreachable node', async (t) => {
   const { cluster, node, first, told } = lone({ task: { command: ['x'], selfFenceAfterMs: 20_000, stopGraceMs: 1_000 } })
   let silentMs = 8_000
   cluster.silence = (id) => (id === node ? silentMs : 0)
@@ -49,7 +49,7 @@ t.test('one before it that may still run where nobody hears of it', async (t) =>
   t.equal(told(), undefined)
 })
 
-t.test('one before it that is asked to stop and has not yet', async (t) => {
+t.test('a task reports a predecessor that is still stopping', async (t) => {
   const { cluster, web, first, told } = lone({})
   cluster.update(web, { replicas: 1, task: { command: ['y'] } })
   cluster.plan()

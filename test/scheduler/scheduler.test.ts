@@ -8,7 +8,7 @@ import { BenchCluster, type ServiceShape } from '../orchestrator/bench-cluster.j
 
 const mebibyte = 2 ** 20
 
-/** A service whose tasks exist and wait. */
+/** Creates a service with pending tasks. */
 function pending(cluster: BenchCluster, name: string, shape: ServiceShape): string {
   const service = cluster.service(name, shape)
   cluster.planServices()
@@ -54,7 +54,7 @@ t.test('fewest tasks of the service come before fewest tasks in all', async (t) 
   t.same(perNode(cluster.tasks(one)), { [b]: 1 }, 'the emptier node when the service is nowhere')
 })
 
-t.test('a task wished ready is placed too, so that it can prepare', async (t) => {
+t.test('a task with desired state ready is placed, so that it can prepare', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = cluster.service('web')
@@ -63,7 +63,7 @@ t.test('a task wished ready is placed too, so that it can prepare', async (t) =>
   t.equal(cluster.tasks(web)[0]?.observed, 'assigned')
 })
 
-t.test('a task wished shutdown is not placed', async (t) => {
+t.test('a task with desired state shutdown is not placed', async (t) => {
   const cluster = new BenchCluster()
   cluster.nodes(1)
   const web = pending(cluster, 'web', {})
@@ -71,7 +71,7 @@ t.test('a task wished shutdown is not placed', async (t) => {
   t.same(planPlacement(cluster.tables, 0).ops, [])
 })
 
-t.test('what a task still holds is not given twice, even when it is on its way out', async (t) => {
+t.test('a stopping task keeps its reserved resources until it has ended', async (t) => {
   const cluster = new BenchCluster()
   cluster.node('n', { memoryBytes: 64 * mebibyte })
   const task = { command: ['true'], resources: { reserve: { memoryBytes: 64 * mebibyte } } }
@@ -87,7 +87,7 @@ t.test('what a task still holds is not given twice, even when it is on its way o
   t.equal(cluster.tasks(next)[0]?.observed, 'assigned')
 })
 
-t.test('a task on its way out leaves its place under maxPerNode: stop-first replaces in place', async (t) => {
+t.test('a stopping task does not count against maxPerNode, so its replacement can use the same node', async (t) => {
   const cluster = new BenchCluster()
   cluster.node('n')
   const web = pending(cluster, 'web', { placement: { maxPerNode: 1 } })
@@ -98,7 +98,7 @@ t.test('a task on its way out leaves its place under maxPerNode: stop-first repl
   t.equal(place(cluster).size, 0)
 })
 
-t.test('a node where the version soon failed comes last from the first time on, and returns some minutes later', async (t) => {
+t.test('one early failure ranks a node last for some minutes', async (t) => {
   const cluster = new BenchCluster({ taskHistory: 10 })
   const [bad, good] = cluster.nodes(2) as [string, string]
   const web = cluster.service('web', { replicas: 1 })
@@ -133,7 +133,7 @@ t.test('spread preferences even out label values before nodes', async (t) => {
   t.same(perNode(cluster.tasks(web)), { a10000000000: 1, a20000000000: 1, a30000000000: 1, b10000000000: 3 })
 })
 
-t.test('every reason is told, with counts that sum to the nodes looked at', async (t) => {
+t.test('every reason is reported, and the counts sum to the nodes evaluated', async (t) => {
   const cluster = new BenchCluster()
   const small = ['s1', 's2', 's3'].map((name, index) =>
     cluster.node(name, { labels: { disk: 'ssd' }, memoryBytes: (10 + index) * mebibyte }),
@@ -180,7 +180,7 @@ t.test('a group that fits in part is placed in part, and the rest explained as t
   t.equal(cluster.tasks(web).filter(({ observed }) => observed === 'pending').length, 1)
 })
 
-t.test('without nodes, and with a constraint of one node, the words are singular and true', async (t) => {
+t.test('the summary is worded correctly for no nodes and for one node', async (t) => {
   const empty = new BenchCluster()
   pending(empty, 'web', {})
   t.equal(summaryOf(onlyReport(place(empty))), 'no suitable node: the cluster has no nodes')
@@ -213,7 +213,7 @@ t.test('older services come first when room is short', async (t) => {
   t.equal(cluster.tasks(older)[0]?.observed, 'assigned')
 })
 
-t.test('told to yield after each group, the plans together equal the whole plan', async (t) => {
+t.test('yielding after each group gives the same assignments as one whole plan', async (t) => {
   const make = (): BenchCluster => {
     const cluster = new BenchCluster()
     cluster.nodes(4)
@@ -234,7 +234,7 @@ t.test('told to yield after each group, the plans together equal the whole plan'
   t.same(picture(sliced), picture(whole))
 })
 
-t.test('whatever the cluster: capacity holds, constraints hold, as much as fits is placed, and counts sum up', async () => {
+t.test('in any cluster, placement respects capacity and constraints and places all that fits', async () => {
   const nodeShape = fc.record({ cpus: fc.integer({ min: 0, max: 4 }), zone: fc.constantFrom('a', 'b'), ready: fc.boolean() })
   const serviceShape = fc.record({
     replicas: fc.nat(8),
@@ -288,7 +288,7 @@ t.test('whatever the cluster: capacity holds, constraints hold, as much as fits 
   )
 })
 
-t.test('a task that a release does not understand goes to a node that does', async (t) => {
+t.test('a task goes to a node whose release supports it', async (t) => {
   const cluster = new BenchCluster()
   const [, current] = cluster.nodes(2) as [string, string]
   const { description } = cluster.tables.node(current) ?? {}

@@ -23,7 +23,7 @@ const row = fc.record({
   rack: fc.nat(2),
 })
 
-/** One task at a time to the best place: slow and plainly right. */
+/** The reference implementation: places one task at a time on the best candidate. */
 function greedy(rows: readonly Row[], count: number, preferences: readonly ('zone' | 'rack')[]): number[] {
   const given = rows.map(() => 0)
   const isOpen = (index: number): boolean => (rows[index] as Row).room > (given[index] as number)

@@ -1,6 +1,6 @@
 import type { Access } from '../../lib/model/index.js'
 
-/** Stands for roots and tokens where nobody looks into them. */
+/** Placeholder roots and tokens for tests that do not inspect them. */
 export const someAccess: Access = {
   roots: [{ certificate: Uint8Array.of(1), cross: undefined, key: Uint8Array.of(2), state: 'trusted' }],
   tokens: { manager: Uint8Array.of(3), worker: Uint8Array.of(4) },

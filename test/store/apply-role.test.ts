@@ -29,7 +29,7 @@ function founded() {
 }
 const refused = { ok: false, code: 'ERR_SKEIN_PRECONDITION' }
 
-t.test('a wish is kept until it is carried out, and what members listen to moves with both', async (t) => {
+t.test('a desired role is stored until it takes effect, and both steps update the cluster record', async (t) => {
   const { tables, desire, become } = founded()
   const before = tables.cluster?.version ?? 0
   t.match(desire(w1, 'manager'), { ok: true })
@@ -41,7 +41,7 @@ t.test('a wish is kept until it is carried out, and what members listen to moves
   t.ok((tables.cluster?.version ?? 0) > wished)
 })
 
-t.test('a demoted manager’s raft id is never given again, and its certificates as manager are named as void', async (t) => {
+t.test('a demoted manager’s raft id is never reused, and its manager certificates are marked invalid', async (t) => {
   const { tables, desire, become } = founded()
   desire(m2, 'worker')
   t.match(become(m2, 'worker', 2), { ok: true })
@@ -53,7 +53,7 @@ t.test('a demoted manager’s raft id is never given again, and its certificates
   t.match(tables.cluster, { removedRaftIds: [2], demotedNodes: [] }, 'a manager again')
 })
 
-t.test('a wish that was taken back is carried out by nobody', async (t) => {
+t.test('a withdrawn role change cannot be completed', async (t) => {
   const { tables, desire, become } = founded()
   desire(m2, 'worker')
   desire(m2, 'manager')
@@ -64,10 +64,10 @@ t.test('a wish that was taken back is carried out by nobody', async (t) => {
   t.match(become(w1, 'manager', 7), refused)
   t.match(become(m1, 'worker', 1), refused, 'never wished')
   desire(m2, 'worker')
-  t.match(become(m2, 'worker', 9), refused, 'of another life of it')
+  t.match(become(m2, 'worker', 9), refused, 'the raft id is not the node’s current id')
 })
 
-t.test('the last manager stays one, and a promotion that is not carried out makes up for none', async (t) => {
+t.test('the last manager cannot be demoted, even while a promotion is pending', async (t) => {
   const { tables, desire } = founded()
   t.match(desire(m1, 'worker'), { ok: true })
   t.match(desire(m2, 'worker'), { ...refused, message: /last manager/ })
@@ -76,7 +76,7 @@ t.test('the last manager stays one, and a promotion that is not carried out make
   t.match(tables.node(m2), { role: 'manager', becoming: undefined })
 })
 
-t.test('a removed node is neither demoted nor called, and recovery takes the wish of the one it keeps back', async (t) => {
+t.test('removal clears a node’s demotion, and recovery cancels the surviving manager’s demotion', async (t) => {
   const { tables, apply, desire, become } = founded()
   desire(m2, 'worker')
   become(m2, 'worker', 2)
@@ -89,7 +89,7 @@ t.test('a removed node is neither demoted nor called, and recovery takes the wis
   t.match(other.tables.node(m2), { role: 'manager', becoming: undefined })
 })
 
-t.test('whether a name is free is looked up, not searched for; one that was let go of is free again', (t) => {
+t.test('node names are checked by index, and a released name is free again', (t) => {
   const { tables, apply } = founded()
   tables.nodes = () => {
     throw new Error('all nodes were walked')
@@ -109,7 +109,7 @@ t.test('whether a name is free is looked up, not searched for; one that was let 
     { op: 'node.update', id: m2, name: 'second' },
   ] as const
   t.match(apply(...swap), { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'all or nothing')
-  t.equal(tables.nodeByName('first')?.id, w1, 'what was undone is found under its name again')
+  t.equal(tables.nodeByName('first')?.id, w1, 'a rollback restores the name index')
   t.equal(tables.nodeByName('second')?.id, m1)
   t.end()
 })

@@ -94,7 +94,7 @@ t.test('after any sequence of commands every invariant holds', async (t) => {
   t.pass('on every sequence')
 })
 
-t.test('observed and desired states never fall, a node once given stays, and a task id is never given twice', async (t) => {
+t.test('task states never go back, assignments never change, and task ids are never reused', async (t) => {
   fc.assert(
     fc.property(commands, (all) => {
       const tables = new Tables()
@@ -142,7 +142,7 @@ function publicRows(tables: Tables) {
   return [...tables.rows()].filter((row) => row.kind !== 'request' && row.kind !== 'counters')
 }
 
-t.test('a request id answers again with its first outcome and changes nothing', async (t) => {
+t.test('a repeated request id returns its first outcome and changes nothing', async (t) => {
   const tables = new Tables()
   const put = (value: number): Op => ({ op: 'kv.put', key: 'k', value: Uint8Array.of(value) })
   const first = applyCommand(tables, command('same', [put(1)]), 1)
@@ -157,7 +157,7 @@ t.test('a request id answers again with its first outcome and changes nothing', 
   t.match(applyCommand(tables, command('no', [put(3)]), 4).outcome, { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('exactly the last 4,096 requests are remembered', async (t) => {
+t.test('exactly the last requestsKept requests are remembered', async (t) => {
   const tables = new Tables()
   const put: Op = { op: 'kv.put', key: 'k', value: new Uint8Array() }
   for (let index = 1; index <= requestsKept; index++) applyCommand(tables, command(`r${index}`, [put]), index)
@@ -221,7 +221,7 @@ t.test('a lower observation is skipped and keeps message and exit code', async (
   t.match(world.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'remove', message: '' }] }), { ok: false })
 })
 
-t.test('removing a service takes the record at once; its tasks go to remove and still know their name', async (t) => {
+t.test('removing a service deletes its record at once; its tasks are marked for removal and keep their names', async (t) => {
   const world = founded()
   world.apply(makeTasks(1, 2))
   world.apply({ op: 'service.remove', id: 'service00001' })
@@ -270,7 +270,7 @@ t.test(
   },
 )
 
-t.test('a restart begins a new version of the same spec; only one of all tasks is remembered', async (t) => {
+t.test('a restart starts a new spec version; only a restart of all tasks sets restartedVersion', async (t) => {
   const world = founded()
   const service = () => world.tables.service('service00001')
   const before = service()
@@ -339,7 +339,7 @@ t.test('recovery keeps one manager and every worker; the other managers are refu
   t.match(world.apply(manager('node00000003', 80)), { ok: false, code: 'ERR_SKEIN_REMOVED' })
 })
 
-t.test('removing a node orphans what had not ended there and refuses its ids for ever', async (t) => {
+t.test('removing a node orphans its unfinished tasks and refuses its ids permanently', async (t) => {
   const world = founded()
   const create: Op = {
     op: 'node.create',
@@ -383,12 +383,12 @@ t.test('no two nodes share a name, not even with one that is down', async (t) =>
   const taken = { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'name-node00000001' } }
   t.match(world.apply(twin), taken)
   t.match(world.apply({ op: 'node.update', id: 'node00000002', name: 'name-node00000001' }), taken)
-  t.match(world.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }), { ok: true }, 'its own it may keep')
+  t.match(world.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }), { ok: true }, 'a node may keep its own name')
   world.apply({ op: 'node.remove', id: 'node00000001' })
   t.match(world.apply(twin), { ok: true }, 'free again once that node is removed')
 })
 
-t.test('what is observed of a node is no conflict for its operator', async (t) => {
+t.test('a status report causes no version conflict for an operator’s update', async (t) => {
   const world = founded()
   const { version } = world.tables.node('node00000001') as { version: number }
   world.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: 'silent' })
@@ -430,7 +430,7 @@ t.test('an operation of a newer version is refused, not guessed', async (t) => {
   }
 })
 
-t.test('one change is told per object, from what it was before the command to what it is after', async (t) => {
+t.test('a command yields one change per object, with the values before and after', async (t) => {
   const tables = founded().tables
   const ops: Op[] = [
     makeTasks(1, 1),
@@ -444,7 +444,7 @@ t.test('one change is told per object, from what it was before the command to wh
   t.ok(Object.isFrozen(tables.spec('service00001', 1)?.task.command))
 })
 
-t.test('labels are bounded together from the first, and a refusal of them stays short', async (t) => {
+t.test('the total size of labels is limited from creation on, and the error stays short', async (t) => {
   const world = founded()
   const node = (labels: Readonly<Record<string, string>>): Op => ({
     op: 'node.create',
@@ -463,7 +463,7 @@ t.test('labels are bounded together from the first, and a refusal of them stays 
   t.ok(JSON.stringify(outcome).length < 4_000, 'it is remembered with the command')
 })
 
-t.test('a refused command that forgot a removed service gives its slots their generations back', async (t) => {
+t.test('rolling back a command restores the slot generations of a removed service', async (t) => {
   const world = founded()
   world.apply(makeTasks(1, 3))
   const tasks = Array.from(world.tables.tasks(), ({ handle }) => handle)

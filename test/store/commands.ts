@@ -28,7 +28,7 @@ const spec: fc.Arbitrary<ServiceSpec> = fc.record({
   mode: fc.record({ replicas: fc.integer({ min: 0, max: 5 }) }),
 })
 
-/** Without the keys that are undefined: absent is what the types allow. */
+/** Drops undefined properties, because the types allow only absent ones. */
 function present<T extends object>(value: T): T {
   return Object.fromEntries(Object.entries(value).filter(([, item]) => item !== undefined)) as T
 }
@@ -99,7 +99,7 @@ export const op: fc.Arbitrary<Op> = fc
     fc.record({
       op: fc.constant('config.create' as const),
       id: config,
-      // One of its names is a secret's too: the two have nothing to do with each other.
+      // One config name is also a secret's name, to check that the namespaces are separate.
       name: fc.constantFrom('nginx', 'password', '-'),
       labels: fc.constantFrom({}, { of: 'web' }),
       data: fc.constantFrom(Uint8Array.of(7), new Uint8Array()),

@@ -38,7 +38,7 @@ t.test('a config is found by id, name and prefix; its name is taken, its data ne
     await t.rejects(submit({ op, id, labels: {} }), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('a secret and a config may have the same name and are not taken for each other', async (t) => {
+t.test('a secret and a config may share a name', async (t) => {
   const secret: Op = { op: 'secret.create', id: 'secret000001', name: 'nginx.conf', labels: {}, sealed: Uint8Array.of(1) }
   const { submit, view } = await world(nginx, secret, web(['nginx.conf']))
   t.match(view.spec('service00001', 1)?.task, { configs: [{ id, target: 'nginx.conf' }], secrets: [] })
@@ -46,7 +46,7 @@ t.test('a secret and a config may have the same name and are not taken for each 
   t.equal(view.configByName('nginx.conf')?.id, id)
 })
 
-t.test('names, labels and sizes that are not allowed are refused, and nothing is kept of them', async (t) => {
+t.test('invalid names, labels and sizes are refused, and nothing is stored', async (t) => {
   const { submit, view } = await world()
   for (const name of ['', '-x', 'a b', 'a/b', 'x'.repeat(65)])
     await t.rejects(submit({ ...nginx, name }), { code: 'ERR_SKEIN_INVALID_SPEC' }, JSON.stringify(name))
@@ -59,7 +59,7 @@ t.test('names, labels and sizes that are not allowed are refused, and nothing is
   t.equal(view.config(id)?.data.length, payloadBytesMax.config)
 })
 
-t.test('a service names configs that exist, by paths that lead only down and are not in each other’s way', async (t) => {
+t.test('a service’s configs must exist, and their paths may not escape or overlap', async (t) => {
   const { submit, view } = await world(nginx)
   await t.rejects(submit(web(['nginx.conf', 'nobody'])), {
     code: 'ERR_SKEIN_NOT_FOUND',
@@ -87,14 +87,14 @@ t.test('a service names configs that exist, by paths that lead only down and are
   )
 })
 
-t.test('a config in use is not removed, and the refusal names who uses it; a service that gave it up lets go', async (t) => {
+t.test('a config cannot be removed while in use, and the error names the services', async (t) => {
   const { submit, view } = await world(nginx, web(['nginx.conf']))
   await t.rejects(submit({ op: 'config.remove', id }), {
     code: 'ERR_SKEIN_PRECONDITION',
     message: /config nginx\.conf is used by web; update or remove/,
   })
   await submit({ op: 'service.update', id: 'service00001', spec: { name: 'web', task: { command: ['true'] } } })
-  t.equal(view.service('service00001')?.specVersion, 2, 'other configs are other tasks')
+  t.equal(view.service('service00001')?.specVersion, 2, 'changing configs starts a new spec version')
   await submit({ op: 'config.remove', id })
   t.equal(view.config(id), undefined)
 })

@@ -10,7 +10,7 @@ import { Tables } from '../../lib/store/tables.js'
 import { command, op } from './commands.js'
 import { found } from './harness.js'
 
-/** Applies at the level, as the log carries it; answers with the code of the outcome. */
+/** Applies operations in their log form for this level. Returns the outcome's code. */
 function apply(tables: Tables, given: StoreCommand, index: number): string {
   let ops: readonly Op[] = []
   try {
@@ -27,7 +27,7 @@ function apply(tables: Tables, given: StoreCommand, index: number): string {
 const servicesOf = (tables: Tables) =>
   [...tables.services()].map((service) => [service, tables.spec(service.id, service.specVersion)])
 
-t.test('what the leader decides gives the same services as what each manager judged for itself', async (t) => {
+t.test('resolving specs on the leader gives the same services as resolving them during apply', async (t) => {
   const first = (level: number): StoreCommand => ({
     requestId: 'first',
     atMs: 1,
@@ -40,7 +40,7 @@ t.test('what the leader decides gives the same services as what each manager jud
       applyCommand(judging, first(1), 1)
       applyCommand(decided, first(2), 1)
       for (const [index, each] of ops.entries()) {
-        // One operation a command: several on one service are decided by what it was before the first of them.
+        // Use one operation per command, because `decide` sees only the state from before the command.
         const one = command(`request-${index}`, [each], index)
         const codes = [judging, decided].map((tables) => apply(tables, one, index + 2))
         if (codes[0] !== codes[1]) return false
@@ -52,7 +52,7 @@ t.test('what the leader decides gives the same services as what each manager jud
   t.pass('for 300 runs of random operations')
 })
 
-t.test('at level 2 a refusal is kept without its words, and answered with others', async (t) => {
+t.test('at level 2 a refusal is stored without its message, and a retry gets a generic message', async (t) => {
   const tables = new Tables()
   const refused: StoreCommand = { requestId: 'r', atMs: 1, by: 'client', ops: [{ op: 'service.remove', id: 'service00001' }] }
   applyCommand(tables, { requestId: 'f', atMs: 1, by: 'leader', ops: [found, { op: 'cluster.level', level: 2 }] }, 1)
@@ -60,7 +60,7 @@ t.test('at level 2 a refusal is kept without its words, and answered with others
   t.match(tables.outcomeOf('r'), { code: 'ERR_SKEIN_NOT_FOUND', message: '', detail: { kind: 'service' } })
 })
 
-t.test('a spec that fits a command as it was written fits at level 2 too, with all that it was given', async (t) => {
+t.test('a spec that fits in a command at level 1 also fits at level 2, unchanged', async (t) => {
   const tables = new Tables()
   applyCommand(tables, { requestId: 'f', atMs: 1, by: 'leader', ops: [found, { op: 'cluster.level', level: 2 }] }, 1)
   const env = Object.fromEntries(Array.from({ length: 300 }, (_, index) => [`V${index}`, String(index).repeat(1_500)]))

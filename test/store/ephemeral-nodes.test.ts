@@ -20,7 +20,7 @@ const worker = (id: string, more: Partial<Extract<Op, { op: 'node.create' }>> = 
 })
 const status = (state: NodeState): Op => ({ op: 'node.status', id: old, state, message: '' })
 
-t.test('an ephemeral worker that is down gives its name to the next, and its tasks are nobody’s', async (t) => {
+t.test('a new node takes the name of a down ephemeral worker, whose tasks become orphaned', async (t) => {
   const { store, submit } = await openHarness()
   await submit(found, worker(old), status('ready'), ...service('service00001', 'web', 1))
   const [task] = store.view().tasks()
@@ -34,7 +34,7 @@ t.test('an ephemeral worker that is down gives its name to the next, and its tas
   t.same(store.view().cluster?.removedNodes, [], 'it left no key that would have to be refused')
 })
 
-t.test('a name is held by an ephemeral worker that may live, and by anybody else for good', async (t) => {
+t.test('an ephemeral worker keeps its name until it is down; other nodes always keep theirs', async (t) => {
   const { submit } = await openHarness()
   await submit(found, worker(old))
   for (const state of ['unknown', 'ready', 'degraded'] as const) {
@@ -71,7 +71,7 @@ t.test('only ephemeral workers that are down are forgotten', async (t) => {
   )
 })
 
-t.test('of all that are forgotten together the keys are refused by one write', async (t) => {
+t.test('forgetting several nodes writes the cluster record once', async (t) => {
   const harness = await openHarness()
   const { store, submit } = harness
   const ids = Array.from({ length: 50 }, (_, at) => `gone0000${1_000 + at}`)
@@ -107,7 +107,7 @@ t.test(
   },
 )
 
-t.test('nobody comes in who would be taken for another node by its name or id', async (t) => {
+t.test('a node whose name or id could be confused with another node’s is refused', async (t) => {
   const { store, submit } = await openHarness()
   await submit(found, worker('abcdef000001', { name: 'buildserver1', isEphemeral: false }))
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /could be taken for buildserver1/ }

@@ -13,7 +13,7 @@ export interface Harness {
   readonly clock: ManualClock
   /** Submits as the leader. */
   submit(...ops: Op[]): Promise<number>
-  /** What is handed to the raft log, for other replicas to apply. */
+  /** The proposed log entries, for other replicas to apply. */
   readonly log: Uint8Array[]
 }
 
@@ -42,7 +42,7 @@ export async function openHarness({
   return { store, clock, log, submit: async (...ops) => (await store.submit(ops, { by: 'leader' })).version }
 }
 
-/** Counts from now on how often the record about the cluster is written: it may be long. */
+/** Counts later writes of the cluster record, which can be large. */
 export function clusterWrites({ store }: Pick<Harness, 'store'>): () => number {
   const tables = store.view() as Tables
   const write = tables.write.bind(tables)
@@ -63,7 +63,7 @@ export const found: Op = {
   settings: defaultClusterSettings,
 }
 
-/** What a worker says of its machine. */
+/** A sample node description. */
 export const description = {
   hostname: 'h',
   os: 'linux',

@@ -82,7 +82,7 @@ t.test(
       id: 'service00001',
       spec: { ...named, task: { ...named.task, networks: ['back', 'front'] } },
     })
-    t.equal(view.service('service00001')?.specVersion, 2, 'tasks of other networks are other tasks')
+    t.equal(view.service('service00001')?.specVersion, 2, 'changing networks starts a new spec version')
     t.same(view.spec('service00001', 2)?.task.networks, [
       { id: 'network00002', name: 'back' },
       { id, name: 'front' },
@@ -90,7 +90,7 @@ t.test(
   },
 )
 
-t.test('a network in use is not removed, and the refusal names who uses it', async (t) => {
+t.test('a network cannot be removed while in use, and the error names the services', async (t) => {
   const { submit, view } = await world(front, web(['front']))
   await t.rejects(submit({ op: 'network.remove', id }), {
     code: 'ERR_SKEIN_PRECONDITION',
@@ -101,7 +101,7 @@ t.test('a network in use is not removed, and the refusal names who uses it', asy
   t.equal(view.network(id), undefined)
 })
 
-t.test('a cluster has so many networks and no more; where one goes there is room for another', async (t) => {
+t.test('the number of networks is limited, and removing a network makes room', async (t) => {
   const made = Array.from({ length: networksOfClusterMax - 1 }, (_, at): Op => {
     return { op: 'network.create', id: `net${String(at).padStart(9, '0')}`, name: `net-${at}`, labels: {} }
   })
@@ -125,12 +125,12 @@ t.test('networks pass through a snapshot; specs written before there were any be
   t.same(brokenInvariants(tables), [])
   const row = packRow({ kind: 'spec', key: 'service00001/1', record: tables.spec('service00001', 1) }) as unknown[]
   const task = (row[2] as unknown[][])[2] as unknown[]
-  // Networks, and what came after them.
+  // Drop `networks` and the fields that were added later.
   task.splice(-2)
   t.match(unpackRow(row, 'row'), { record: { task: { networks: byDefault, driver: 'process' } } })
 })
 
-t.test('who watches is told of networks that come and go', async (t) => {
+t.test('watchers see networks being created and removed', async (t) => {
   const { submit, store } = await world()
   const told: unknown[] = []
   store.onChange((changes) => told.push(...changes.map(({ type, kind }) => `${type} ${kind}`)))

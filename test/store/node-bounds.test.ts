@@ -11,7 +11,7 @@ function create(at: number, labels: Readonly<Record<string, string>> = {}): Op {
   return { op: 'node.create', id, name: id, role: 'worker', availability: 'active', labels, address: '', raftId: undefined }
 }
 
-t.test('a cluster has no more nodes than one list of them may hold; a removed one makes room', async (t) => {
+t.test('the number of nodes is limited, and removing a node makes room', async (t) => {
   const { store, submit } = await openHarness()
   await submit(found)
   for (let from = 0; from < nodesMax; from += 5_000) await submit(...Array.from({ length: 5_000 }, (_, at) => create(from + at)))
@@ -22,7 +22,7 @@ t.test('a cluster has no more nodes than one list of them may hold; a removed on
   await t.rejects(submit(create(nodesMax + 1)), refused)
 })
 
-t.test('workers that kept nothing and are down give way to who joins, the one that is down longest first', async (t) => {
+t.test('down ephemeral workers are deleted to make room for a new node, oldest first', async (t) => {
   const { store, submit, clock } = await openHarness()
   await submit(found)
   const short = (at: number): Op => ({ ...create(at), isEphemeral: true }) as Op
@@ -40,7 +40,7 @@ t.test('workers that kept nothing and are down give way to who joins, the one th
   await t.rejects(submit(create(nodesMax + 2)), { code: 'ERR_SKEIN_TOO_LARGE' }, 'the others are up')
 })
 
-t.test('what is said of all nodes together is bounded, whoever says it; less may always be said', async (t) => {
+t.test('the total size of node records is limited, but a record may always shrink', async (t) => {
   const { store, submit } = await openHarness()
   const many = (letter: string, count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, at) => [`${letter}${at}`, 'x'.repeat(4_000)]))
@@ -64,7 +64,7 @@ t.test('what is said of all nodes together is bounded, whoever says it; less may
     'a report counts without its words',
   )
   await submit(says)
-  t.match(store.view().node('aaaa00000000'), { message: 'ready' }, 'what it had said before has room')
+  t.match(store.view().node('aaaa00000000'), { message: 'ready' }, 'the previous description still fits')
 
   await submit({
     op: 'node.update',
@@ -74,7 +74,7 @@ t.test('what is said of all nodes together is bounded, whoever says it; less may
   await submit(create(full, many('a', 15)))
 })
 
-t.test('where many have to give way for one that joins, their keys are refused by one write', async (t) => {
+t.test('deleting many nodes to make room writes the cluster record once', async (t) => {
   const harness = await openHarness()
   const { store, submit } = harness
   const short = Array.from({ length: 100 }, (_, at) => ({ ...create(at), isEphemeral: true }) as Op)
@@ -92,7 +92,7 @@ t.test('where many have to give way for one that joins, their keys are refused b
   t.equal(writes(), 1)
 })
 
-t.test('how much is said of nodes is the same after refusals and in a restored replica', async (t) => {
+t.test('the size of node records stays correct after refusals and a restore', async (t) => {
   const { store, submit } = await openHarness()
   await submit(found, ...node('aaaa00000000'), { op: 'node.update', id: 'aaaa00000000', labels: { zone: 'eu' } })
   await t.rejects(

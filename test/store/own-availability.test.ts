@@ -18,17 +18,17 @@ async function world() {
 
 const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word.*manager/, detail: { role: 'worker' } }
 
-t.test('a node takes back its own drain or pause, and no operator’s', async (t) => {
+t.test('a node can undo its own drain or pause, but not an operator’s', async (t) => {
   const { own, operator } = await world()
   for (const word of ['drain', 'pause', 'drain', 'active', 'active'] as const) t.equal(await own(word), word)
   await operator('drain')
   for (const word of ['active', 'pause'] as const) await t.rejects(own(word), refused, word)
-  t.equal(await own('drain'), 'drain', 'said again it is not its own word')
+  t.equal(await own('drain'), 'drain', 'repeating the operator’s setting does not make it the node’s own')
   await t.rejects(own('active'), refused)
   t.equal(await operator('active'), 'active')
 })
 
-t.test('who joins paused by its own wish activates itself when it is warm', async (t) => {
+t.test('a node that chose to join paused can activate itself', async (t) => {
   const { store, submit } = await openHarness()
   const [create] = node('joined000001') as [Extract<Op, { op: 'node.create' }>]
   await submit(found, { ...create, availability: 'pause', isOwnAvailability: true })
@@ -36,18 +36,18 @@ t.test('who joins paused by its own wish activates itself when it is warm', asyn
   t.equal(store.view().node('joined000001')?.availability, 'active')
 })
 
-t.test('an operator’s word counts whether it comes before the node’s own or after', async (t) => {
+t.test('an operator’s setting wins, whether it comes before or after the node’s own', async (t) => {
   const { own, operator } = await world()
   await operator('pause')
-  t.equal(await own('drain'), 'drain', 'it may give up more')
+  t.equal(await own('drain'), 'drain', 'the node may restrict itself further')
   await t.rejects(own('active'), refused)
   await operator('active')
   await own('drain')
   await operator('drain')
-  await t.rejects(own('active'), refused, 'the same word from an operator')
+  await t.rejects(own('active'), refused, 'an operator set the same availability')
 })
 
-t.test('whose word it was outlives other changes and the disk; a record of before has none', async (t) => {
+t.test('isOwnAvailability survives other changes and encoding, and is absent in older records', async (t) => {
   const { store, own } = await world()
   await own('drain')
   await store.submit([{ op: 'node.update', id, labels: { zone: 'eu' } }], { by: 'client' })

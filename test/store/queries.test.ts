@@ -26,11 +26,11 @@ t.test('an object is found by id, by name and by a prefix that only it has', asy
   t.equal(resolveService(view, 'service00001').spec.name, 'web', 'an id goes before a prefix of a name')
 })
 
-t.test('a reference that means nothing or several things is refused with what to do', async (t) => {
+t.test('an unknown or ambiguous reference is refused with advice', async (t) => {
   const { view } = await world()
   t.throws(() => resolveNode(view, 'zzz'), { code: 'ERR_SKEIN_NOT_FOUND', message: /node "zzz".*list the nodes/ })
   t.throws(() => resolveNode(view, ''), { code: 'ERR_SKEIN_NOT_FOUND' })
-  t.throws(() => resolveNode(view, 'bbb00'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'by so little another could be meant')
+  t.throws(() => resolveNode(view, 'bbb00'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'the prefix is too short')
   t.throws(() => resolveService(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'service', ref: 'nothing' } })
   t.throws(() => resolveNode(view, 'aaa000'), {
     code: 'ERR_SKEIN_AMBIGUOUS',
@@ -39,7 +39,7 @@ t.test('a reference that means nothing or several things is refused with what to
   t.throws(() => resolveService(view, 'service'), { code: 'ERR_SKEIN_AMBIGUOUS' })
 })
 
-t.test('a task is found by its place, meaning the newest attempt there', async (t) => {
+t.test('service.slot resolves to the newest attempt in that slot', async (t) => {
   const { view, submit } = await world()
   await submit({ op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'ready' })
   t.equal(taskId(resolveTask(view, 'web.1')), 'service00001.1.2')

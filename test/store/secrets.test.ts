@@ -39,7 +39,7 @@ t.test('a secret is found by id, name and prefix; its name is taken, its value n
     await t.rejects(submit({ op, id, labels: {} }), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('names, labels and sizes that are not allowed are refused, and nothing is kept of them', async (t) => {
+t.test('invalid names, labels and sizes are refused, and nothing is stored', async (t) => {
   const { submit, view } = await world()
   for (const name of ['', '-x', 'x-', 'a b', 'a/b', '../x', 'x'.repeat(65)])
     await t.rejects(submit({ ...password, name }), { code: 'ERR_SKEIN_INVALID_SPEC' }, JSON.stringify(name))
@@ -55,7 +55,7 @@ t.test('names, labels and sizes that are not allowed are refused, and nothing is
   t.same([...view.secrets()], [])
 })
 
-t.test('a service names secrets that exist, each under a target of its own; its tasks keep to the ids', async (t) => {
+t.test('a service’s secrets must exist and have distinct targets, and are stored by id', async (t) => {
   const { submit, view } = await world(password)
   await t.rejects(submit(web(['db-password', 'nobody'])), {
     code: 'ERR_SKEIN_NOT_FOUND',
@@ -80,16 +80,16 @@ t.test('a service names secrets that exist, each under a target of its own; its 
   ])
 })
 
-t.test('a secret in use is not removed, and the refusal names who uses it; a service that gave it up lets go', async (t) => {
+t.test('a secret cannot be removed while in use, and the error names the services', async (t) => {
   const { submit, view } = await world(password, web(['db-password']))
   await t.rejects(submit({ op: 'secret.remove', id }), { code: 'ERR_SKEIN_PRECONDITION', message: /db-password is used by web;/ })
   await submit({ op: 'service.update', id: 'service00001', spec: { name: 'web', task: { command: ['true'] } } })
-  t.equal(view.service('service00001')?.specVersion, 2, 'other secrets are other tasks')
+  t.equal(view.service('service00001')?.specVersion, 2, 'changing secrets starts a new spec version')
   await submit({ op: 'secret.remove', id })
   t.equal(view.secret(id), undefined)
 })
 
-t.test('secrets pass through a snapshot; specs written before there were any have none, nor configs', async (t) => {
+t.test('secrets survive a snapshot, and older specs decode with no secrets or configs', async (t) => {
   const { store, view } = await world(password, web(['db-password']))
   const tables = await tablesFromChunks(
     (async function* () {

@@ -35,7 +35,7 @@ t.test('a replica restored midway stays byte-equal with one that applied everyth
   t.pass('on every sequence')
 })
 
-t.test('an optional field that is absent is the same wish before and after a restore', async (t) => {
+t.test('a spec with an absent optional field compares equal after a restore', async (t) => {
   const spec = { name: 'web', task: { command: ['node'], options: null } }
   const create = command('a', [{ op: 'service.create', id: 'service00001', spec }])
   const scale = command('b', [{ op: 'service.update', id: 'service00001', spec: { ...spec, mode: { replicas: 4 } } }])
@@ -49,7 +49,7 @@ t.test('an optional field that is absent is the same wish before and after a res
 })
 
 t.test(
-  'a snapshot is of the moment it was asked for, in chunks within the bound, and wherever they are cut it reads back',
+  'a snapshot is point-in-time, has bounded chunks, and decodes however it is split',
   async (t) => {
     const tables = new Tables()
     const value = new Uint8Array(700_000).fill(7)
@@ -73,7 +73,7 @@ t.test(
   },
 )
 
-t.test('a snapshot that is cut, goes on, lies about its rows or is of another format is refused', async (t) => {
+t.test('a snapshot with missing or extra data, a wrong row count or another format is refused', async (t) => {
   const tables = new Tables()
   applyCommand(tables, command('a', [{ op: 'kv.put', key: 'k', value: new Uint8Array(100) }]), 1)
   const whole = bytesOf(tables)

@@ -18,7 +18,7 @@ function same(table: SortedTable<number>, model: Model, prefix: string, after: s
   if (problems.includes(true)) throw new Error(`differs: ${problems.join()}`)
 }
 
-t.test('it holds what a map and a sort hold, after any changes, also over many chunks', (t) => {
+t.test('the table equals a sorted map after any changes, across many chunks', (t) => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 5_000 }).map((n) => n.toString(36)),
     fc.string({ maxLength: 3 }),
@@ -32,7 +32,7 @@ t.test('it holds what a map and a sort hold, after any changes, also over many c
         table.set(name, item)
         model.set(name, item)
       }
-      // Some in order, some not.
+      // Mix sequential and random keys.
       for (let at = 0; at < size; at++) set(((at * (size % 2 === 0 ? 1 : 1_231)) % 5_003).toString(36), at)
       for (const [what, name, item] of changes) {
         if (what === 'set') set(name, item)
@@ -50,7 +50,7 @@ t.test('it holds what a map and a sort hold, after any changes, also over many c
   t.end()
 })
 
-t.test('an iteration reads the table as it was when it was asked for, whatever changes meanwhile', (t) => {
+t.test('an iterator does not see changes made after its creation', (t) => {
   const table = new SortedTable<number>()
   for (let at = 0; at < 2_000; at++) table.set(String(at).padStart(4, '0'), at)
   const before = [...table.values()]

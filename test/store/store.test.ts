@@ -20,7 +20,7 @@ function bytesOf(store: Store): Buffer {
   return Buffer.concat([...snapshotChunks(store.view() as Tables)])
 }
 
-t.test('a submit answers with the version, and a refusal is thrown by its code', async (t) => {
+t.test('submit returns the version, or throws a refusal with its code', async (t) => {
   const { store, submit } = await openHarness()
   t.equal(await submit(found), 1)
   t.equal(await submit(...service('service00001', 'web', 2)), 2)
@@ -30,7 +30,7 @@ t.test('a submit answers with the version, and a refusal is thrown by its code',
     detail: { kind: 'service', name: 'web' },
   })
   t.equal(store.view().taskCount(), 2)
-  t.equal(await submit(), 3, 'nothing to do is done')
+  t.equal(await submit(), 3, 'an empty submit succeeds')
   t.equal(store.view().cluster?.createdAtMs, 1_000_000, 'stamped with the wall clock of the proposer')
   const follower = await Store.open(quiet)
   await t.rejects(follower.submit([put('k')], { by: 'client' }), { code: 'ERR_SKEIN_NOT_LEADER' })
@@ -45,7 +45,7 @@ t.test('the same request id is applied once', async (t) => {
   t.equal(Buffer.from(store.view().key('k')?.value ?? []).toString(), 'a')
 })
 
-t.test('bytes that are no command are refused alike and still count as applied', async (t) => {
+t.test('a malformed entry is refused and still advances the applied index', async (t) => {
   const store = await Store.open(quiet)
   t.match(store.apply(encode({ hello: 1 }), { index: 4 }), { ok: false, code: 'ERR_SKEIN_BAD_MESSAGE' })
   t.equal(store.appliedIndex, 4)
@@ -54,7 +54,7 @@ t.test('bytes that are no command are refused alike and still count as applied',
   t.throws(() => store.apply(encodeCommand(command('r', [put('k')])), { index: 6 }), { name: 'SkeinBug' })
 })
 
-t.test('a store opens empty, and knows how far it had come; rows that earlier versions kept there go', async (t) => {
+t.test('a store opens empty, reads its applied index, and deletes rows of earlier releases', async (t) => {
   const dir = join(t.testdir(), 'state')
   const storage = await LevelStorage.open(dir)
   const old = Array.from({ length: 1_200 }, (_, at) => makeKey('store', 'row', 7, `key${at}`))
@@ -79,10 +79,10 @@ t.test('a store opens empty, and knows how far it had come; rows that earlier ve
   for await (const { key } of reopened.range({})) keys.push(key)
   t.same(keys.length, 1)
   await reopened.batch([{ type: 'put', key: keys[0] as Uint8Array, value: encode([2, 9]) }], { sync: false })
-  t.equal((await Store.open({ ...quiet, storage: reopened })).reachedIndex, 0, 'a damaged note says nothing')
+  t.equal((await Store.open({ ...quiet, storage: reopened })).reachedIndex, 0, 'a damaged note is ignored')
 })
 
-t.test('how far it came is noted some milliseconds later, once for all entries of that time', async (t) => {
+t.test('the applied index is written after a short delay, once for several entries', async (t) => {
   const storage = new RecordingStorage()
   const { store, clock, submit } = await openHarness({ storage })
   await submit(put('a'))
@@ -99,7 +99,7 @@ t.test('how far it came is noted some milliseconds later, once for all entries o
   t.equal(storage.batches.length, 2)
 })
 
-t.test('a failed write ends the store for its owner to see, and closing still works', async (t) => {
+t.test('a failed write is reported through ended, and closing still works', async (t) => {
   const storage = new RecordingStorage()
   const { store, clock, submit } = await openHarness({ storage })
   const broken = new SkeinError('ERR_SKEIN_STORAGE', 'disk full', { file: 'x' })
@@ -145,7 +145,7 @@ t.test('a restore replaces tables and watchers; a damaged snapshot changes nothi
   t.equal((await Store.open({ ...quiet, storage })).reachedIndex, 21)
 })
 
-t.test('listeners hear every batch once, and no more after they stop', async (t) => {
+t.test('listeners receive each batch once, until they unsubscribe', async (t) => {
   const { store } = await openHarness()
   const heard: [string[], number][] = []
   const stop = store.onChange((changes, version) =>
@@ -173,7 +173,7 @@ t.test(
         {
           view: () => store.view(),
           submit: async (ops, options) => {
-            // Someone else is faster, once.
+            // A competing write wins the first attempt.
             if (meddle) await submit(put('n', '10'))
             meddle = false
             return store.submit(ops, options)
@@ -205,7 +205,7 @@ t.test(
   },
 )
 
-/** Remembers batches, and fails when told to. */
+/** Records batches, and fails on demand. */
 class RecordingStorage extends MemoryStorage implements Storage {
   readonly batches: Parameters<Storage['batch']>[0][] = []
   failure: unknown
@@ -229,8 +229,8 @@ t.test('a barrier is an entry of its own, which comes after all that was propose
   t.same([log.length, store.appliedIndex, changes], [2, 2, 0])
 })
 
-t.test('the last of several changes asked for at once holds, also when it is what the tables still say', async (t) => {
-  // Committed some time after it was proposed, in order.
+t.test('the last of several concurrent updates wins, even if it equals the stored spec', async (t) => {
+  // Proposals commit in order, after a delay.
   const propose: Propose = async (data) => {
     await new Promise(setImmediate)
     const index = store.appliedIndex + 1
@@ -254,5 +254,5 @@ t.test('the last of several changes asked for at once holds, also when it is wha
   t.match(store.view().serviceByName('web')?.spec, { mode: { replicas: 3 } })
   const { version } = store.view().serviceByName('web') as Service
   await scale(3)
-  t.equal(store.view().serviceByName('web')?.version, version, 'what is so already is no change')
+  t.equal(store.view().serviceByName('web')?.version, version, 'an identical spec changes nothing')
 })

@@ -23,7 +23,7 @@ function said(change: StoreChange): string {
   return `${change.type} ${change.kind}${key} ${change.version}`
 }
 
-t.test('a watch begins with a mark, tells changes in order with what was before, and marks every 10 s of silence', async (t) => {
+t.test('a watch starts with a mark, delivers changes in order with old values, and sends a mark every 10 s', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(put('before'))
   const watch = store.watch()[Symbol.asyncIterator]()
@@ -55,7 +55,7 @@ t.test('a watch goes on after the version it names', async (t) => {
   t.same(await take(store.watch({ since: 3 })[Symbol.asyncIterator](), 1), ['mark 3'])
 })
 
-/** `set task 3 2.25`: what was told of whom, and at which version. */
+/** Formats an event as type, kind, object and version: `set task 3 2.25`. */
 function named(change: StoreChange): string {
   if (change.type === 'mark' || change.type === 'resync') return change.type
   const record = change.type === 'set' ? change.object : change.was
@@ -63,7 +63,7 @@ function named(change: StoreChange): string {
   return `${change.type} ${change.kind} ${who} ${change.version}`
 }
 
-/** All that is told from there up to the first mark, or a resync alone. */
+/** Collects events up to the first mark, or a single resync. */
 async function toldSince(store: Store, since: number, kinds?: readonly ChangeKind[]): Promise<StoreChange[]> {
   const told: StoreChange[] = []
   for await (const change of store.watch({ since, ...(kinds && { kinds }) })) {
@@ -74,7 +74,7 @@ async function toldSince(store: Store, since: number, kinds?: readonly ChangeKin
   return told
 }
 
-t.test('whoever stops after any change goes on with the next one, at whichever replica, and hears none twice', async (t) => {
+t.test('a reader can resume after any change, on any replica, without gaps or duplicates', async (t) => {
   const first = await openHarness()
   const { log, submit } = first
   await submit(found, ...node('node00000002'), ...node('node00000001'))
@@ -105,16 +105,16 @@ t.test('whoever stops after any change goes on with the next one, at whichever r
   }
 })
 
-t.test('the last change of a command that a reader hears of has the version of the command, those before it less', async (t) => {
+t.test('a command’s last delivered change has the command’s version, and earlier changes have lower versions', async (t) => {
   const { store, submit } = await openHarness()
   await submit(put('a'), ...node('node00000001'), put('b'), ...node('node00000002'))
   const versions = async (kinds?: readonly ChangeKind[]) => (await toldSince(store, 0, kinds)).map(({ version }) => version)
   t.same(await versions(), [0.125, 0.25, 0.375, 1])
   t.same(await versions(['kv']), [0.125, 1])
-  t.same((await versions()).map(Math.round), [0, 0, 0, 1], 'kept as an integer it repeats, and loses nothing')
+  t.same((await versions()).map(Math.round), [0, 0, 0, 1], 'a rounded version repeats changes but loses none')
 })
 
-t.test('a replica that is behind its reader tells nothing twice; one that stays behind has it list again', async (t) => {
+t.test('a replica behind its reader sends no duplicates, and sends a resync if it stays behind', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(put('a'))
   const watch = store.watch({ since: 1.25 })[Symbol.asyncIterator]()
@@ -132,7 +132,7 @@ t.test('a replica that is behind its reader tells nothing twice; one that stays 
   await store.close()
 })
 
-t.test('a watch of some kinds hears only those', async (t) => {
+t.test('a watch delivers only the requested kinds', async (t) => {
   const { store, submit } = await openHarness()
   const watch = store.watch({ kinds: ['node'], since: 0 })[Symbol.asyncIterator]()
   await submit(put('a'))
@@ -183,7 +183,7 @@ t.test('a version older than what is retained is answered with a resync, and one
   t.same(await take(watchers.watch({ since: last - retainedMax - 1 })[Symbol.asyncIterator](), 1), [`resync ${last}`])
 })
 
-t.test('a watch that its reader leaves takes nothing with it', async (t) => {
+t.test('a watch releases its resources when the reader returns', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(put('a'))
   for await (const change of store.watch({ since: 0 })) {
@@ -194,7 +194,7 @@ t.test('a watch that its reader leaves takes nothing with it', async (t) => {
 })
 
 t.test(
-  'a watch whose reader went away between two changes, without a word, ends with its signal or with the store',
+  'an abandoned watch ends when its signal fires or the store closes',
   async (t) => {
     const { store, clock } = await openHarness()
     const before = clock.pending
@@ -208,7 +208,7 @@ t.test(
   },
 )
 
-t.test('values of a mebibyte each are held for no more than their weight allows, and who lost some is told', async (t) => {
+t.test('buffered values are limited in bytes, and a reader that overflows gets a resync', async (t) => {
   const watchers = new Watchers(new ManualClock(), 0)
   const value = new Uint8Array(1024 * 1024)
   const change = (version: number): Change => {
@@ -217,10 +217,10 @@ t.test('values of a mebibyte each are held for no more than their weight allows,
   }
   const slow = watchers.watch()[Symbol.asyncIterator]()
   await slow.next()
-  // Each weighs two: what it is and what it was.
+  // Each change counts as 2 MiB: the old value and the new value.
   const fitting = heldBytesMax / (2 * value.length)
   for (let version = 1; version <= fitting; version++) watchers.publish([change(version)], version)
-  t.same(await take(slow, 1), ['set kv k 1'], 'so much is kept for a reader')
+  t.same(await take(slow, 1), ['set kv k 1'], 'changes within the limit are kept')
   for (let version = fitting + 1; version <= 100; version++) watchers.publish([change(version)], version)
   t.same(await take(slow, 1), ['resync 100'])
   t.same(await take(watchers.watch({ since: 99 })[Symbol.asyncIterator](), 1), ['set kv k 100'])
