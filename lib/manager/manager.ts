@@ -408,6 +408,7 @@ export class Manager {
     })
     const reconciler = new Reconciler({
       view: () => this.store.view(),
+      time: this.store.time,
       // Key writes do not affect scheduling, and may happen a thousand times a second.
       onChange: (listener) =>
         this.store.onChange((changes) => {

@@ -11,8 +11,10 @@ import type { DesiredState, TaskState } from './task.js'
 export interface StoreCommand {
   /** Makes retries safe. A command whose id was applied recently returns the first outcome and changes nothing. */
   readonly requestId: string
-  /** The leader's time when it proposed the command. Replicas use no other clock while applying it. */
+  /** The leader's time when it proposed the command (see `store/leader-time`). Apply reads no local clock. */
   readonly atMs: number
+  /** The leader's wall clock, in commands that check certificate expiry. Needs level 3. Default: `atMs`. */
+  readonly wallMs?: number
   /**
    * The requester: 'client', 'leader', or the id of a node acting for itself. A node cannot undo an operator's pause or drain.
    */

@@ -9,7 +9,7 @@ import { speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
 import { earlier, type PlanStep } from './plan.js'
-import { countsAsAttempt, unlessPutBack } from './restart.js'
+import { countsAsAttempt } from './restart.js'
 import { type Slot, slotsOf } from './slots.js'
 import { isMeantToRun, isOver } from './task-facts.js'
 
@@ -36,7 +36,7 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
     }
     yield { ops: [], wakeAtMs: undefined }
     if (gone.length === 0) continue
-    const settledAtMs = settlesAtMs(slots, nowMs)
+    const settledAtMs = settlesAtMs(slots)
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
     yield { ops: [], wakeAtMs: undefined }
     // Keep a self-fencing task that may still run on an unreachable node, because its replacement must wait for it.
@@ -83,12 +83,12 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
 }
 
 /** The time at which every slot will have run for `settledMs`. Infinity while any slot is not running. */
-function settlesAtMs(slots: readonly Slot[], nowMs: number): number {
+function settlesAtMs(slots: readonly Slot[]): number {
   let latestMs = Number.NEGATIVE_INFINITY
   for (const { tasks } of slots) {
     const last = tasks.at(-1)
     if (last?.observed !== 'running') return Number.POSITIVE_INFINITY
-    latestMs = Math.max(latestMs, unlessPutBack(last.observedAtMs + settledMs, last.observedAtMs, nowMs))
+    latestMs = Math.max(latestMs, last.observedAtMs + settledMs)
   }
   return latestMs
 }
@@ -126,7 +126,7 @@ function planOrphans(view: View, id: string, nowMs: number, silence: Silence): P
   if (node === undefined || node.state !== 'down') return { ops: [], wakeAtMs: undefined }
   const tasks = [...view.tasksOfNode(id)].filter((task) => !isTerminal(task.observed))
   if (tasks.length === 0) return { ops: [], wakeAtMs: undefined }
-  const dueMs = unlessPutBack(node.stateAtMs + orphanAfterMs, node.stateAtMs, nowMs)
+  const dueMs = node.stateAtMs + orphanAfterMs
   if (nowMs < dueMs) return { ops: [], wakeAtMs: earlier(dueMs, undefined) }
   const missingMs = missedForMs - silence(id)
   if (missingMs > 0) return { ops: [], wakeAtMs: nowMs + missingMs }

@@ -27,6 +27,8 @@ export interface ReconcilerDeps {
   /** Proposes one command and resolves when it is applied locally. An outcome with `ok: false` counts as a failure. */
   readonly submit: (ops: readonly Op[]) => Promise<unknown>
   readonly clock: Clock
+  /** The leader's time, which never goes back. See `store/leader-time`. */
+  readonly time: { now(): number }
   /** How long each node has been out of contact. Default: `noSilence`. */
   readonly silence?: Silence
   /**
@@ -109,11 +111,11 @@ export class Reconciler {
 
   /** Explains why a task's start is delayed, and how many nodes died while running its earlier attempts. */
   waitsFor(task: number): string | undefined {
-    const { view, clock, silence = noSilence } = this.#deps
+    const { view, time, silence = noSilence } = this.#deps
     const record = view().task(task)
     if (record === undefined) return undefined
-    const waits = waitsFor(view(), record, silence, clock.wallMs())
-    const deaths = deathsText(view(), record, clock.wallMs())
+    const waits = waitsFor(view(), record, silence, time.now())
+    const deaths = deathsText(view(), record, time.now())
     if (deaths === undefined) return waits
     const report = this.why(task)
     return `${deaths}; ${waits ?? (report === undefined ? record.message : summaryOf(report))}`
@@ -161,16 +163,16 @@ export class Reconciler {
 
   /** Runs each planner once, on the tables that the previous planner left. Returns when to plan again if nothing changes. */
   async #pass(): Promise<number | undefined> {
-    const { view, clock, silence = noSilence } = this.#deps
+    const { view, time, silence = noSilence } = this.#deps
     const waitMs = this.#gathersForMs()
     const reports = new Map<string, PlacementReport>()
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
-      () => planServices(view(), clock.wallMs(), silence),
-      () => (waitMs > 0 ? [] : reporting(placementSteps(view(), clock.wallMs()), reports)),
-      () => planReaping(view(), clock.wallMs(), silence),
+      () => planServices(view(), time.now(), silence),
+      () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
+      () => planReaping(view(), time.now(), silence),
     ]
-    let wakeAtMs = waitMs > 0 ? clock.wallMs() + waitMs : undefined
+    let wakeAtMs = waitMs > 0 ? time.now() + waitMs : undefined
     for (const stage of stages) wakeAtMs = earlier(wakeAtMs, await this.#carryOut(stage()))
     this.#reports = reports
     return wakeAtMs
@@ -235,7 +237,7 @@ export class Reconciler {
   }
 
   async #sleepUntil(wakeAtMs: number | undefined): Promise<void> {
-    const delayMs = wakeAtMs === undefined ? sleepMaxMs : Math.max(0, wakeAtMs - this.#deps.clock.wallMs())
+    const delayMs = wakeAtMs === undefined ? sleepMaxMs : Math.max(0, wakeAtMs - this.#deps.time.now())
     await this.#rest(Math.min(delayMs, sleepMaxMs), { wakesOnChange: true })
   }
 

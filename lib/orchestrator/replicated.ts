@@ -60,7 +60,7 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
   let looked = 0
 
   const startsAtOf = (predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): number =>
-    Math.max(startsAtMs(view, predecessors, startAfterMs, createdAtMs, nowMs), fencedUntilMs(view, predecessors, silence, nowMs))
+    Math.max(startsAtMs(view, predecessors, startAfterMs, createdAtMs), fencedUntilMs(view, predecessors, silence, nowMs))
   const fill = (slot: Slot, startAfterMs: number | undefined): void => {
     const startsAt = startsAtOf(slot.tasks, startAfterMs, nowMs)
     changes.create(slot.number, startsAt <= nowMs ? 'running' : 'ready', startAfterMs)

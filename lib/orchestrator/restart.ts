@@ -46,9 +46,7 @@ export function verdictAfter(
   if (nodeIsLost(view, last)) return { again: true, startAfterMs: stillAhead(last, nowMs) }
   // A task can end during its delay, for example if its command is missing. Creating the next task at once would be a busy loop.
   const createAfterMs = stillAhead(last, nowMs)
-  // A wall clock that was put right since says that it ends later: the delay begins now.
-  const endedAtMs = Math.min(last.observedAtMs, nowMs)
-  const startAfterMs = endedAtMs + restartDelayMs(tasks, last, restart)
+  const startAfterMs = last.observedAtMs + restartDelayMs(tasks, last, restart)
   return { again: true, startAfterMs, ...(createAfterMs !== undefined && { createAfterMs }) }
 }
 
@@ -105,16 +103,8 @@ function endedSince({ version, updatedAtMs }: Service, task: Task): boolean {
 }
 
 /** The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay. */
-function stillAhead({ startAfterMs, createdAtMs }: Task, nowMs: number): number | undefined {
-  return startAfterMs !== undefined && unlessPutBack(startAfterMs, createdAtMs, nowMs) > nowMs ? startAfterMs : undefined
-}
-
-/**
- * A time that was set at `setAtMs`; now, where the wall clock says that this is further ahead than the whole wait was long: it was put back
- * since, and how much of the wait is over nobody knows. So no wait lasts twice as long as it should.
- */
-export function unlessPutBack(atMs: number, setAtMs: number, nowMs: number): number {
-  return atMs > nowMs && setAtMs - nowMs > atMs - setAtMs ? nowMs : atMs
+function stillAhead({ startAfterMs }: Task, nowMs: number): number | undefined {
+  return startAfterMs !== undefined && startAfterMs > nowMs ? startAfterMs : undefined
 }
 
 /**
@@ -136,8 +126,7 @@ function attemptsBefore(tasks: readonly Task[], last: Task, { specVersion }: Ser
     (task, index) =>
       task.generation < last.generation &&
       (task.specVersion === specVersion || isRestartOf(specVersion, tasks[index + 1])) &&
-      // Either way: the wall clock may have been put back since.
-      (windowMs === 0 || Math.abs(last.observedAtMs - task.observedAtMs) < windowMs) &&
+      (windowMs === 0 || last.observedAtMs - task.observedAtMs < windowMs) &&
       countsAsAttempt(tasks, task),
   ).length
 }
@@ -162,7 +151,6 @@ export function startsAtMs(
   predecessors: readonly Task[],
   startAfterMs: number | undefined,
   createdAtMs: number,
-  nowMs: number,
 ): number {
   let at = startAfterMs ?? Number.NEGATIVE_INFINITY
   for (const task of predecessors) {
@@ -172,5 +160,5 @@ export function startsAtMs(
     const stopGraceMs = view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0
     at = Math.max(at, createdAtMs + Math.max(predecessorWaitMs, stopGraceMs + killTimeMs))
   }
-  return unlessPutBack(at, createdAtMs, nowMs)
+  return at
 }

@@ -31,8 +31,7 @@ export function keptOf(taken: readonly Place[], replicas: number, changedAtMs: n
   const ranked = inOrderOfKeeping(taken, nowMs)
   const kept = ranked.slice(0, replicas)
   const mayTakeOver = (place: Place): boolean => onNode(place) !== undefined && !isFailing(place, nowMs)
-  // Where the wall clock was set back nobody knows how long ago the change was.
-  if (changedAtMs <= nowMs && ranked.slice(replicas).some(mayTakeOver)) {
+  if (ranked.slice(replicas).some(mayTakeOver)) {
     const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
     const undecidedUntilMs = Math.min(provenAtMs, changedAtMs + provenMs)
     if (undecidedUntilMs > nowMs) return { places: taken, undecidedUntilMs }

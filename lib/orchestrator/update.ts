@@ -11,7 +11,6 @@ import { hasRoomFor, hasRoomInPlaceOf, isHomeless } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
-import { unlessPutBack } from './restart.js'
 import type { Occupancy, Slot } from './slots.js'
 import { endedByItself, isMeantToRun } from './task-facts.js'
 
@@ -64,14 +63,14 @@ export class Freshness {
   }
 
   /** The time until which a down slot blocks the replacement of `next`. Undefined means until the slot runs. */
-  holdsUpUntilMs({ tasks }: Slot, next: Task, nowMs: number): number | undefined {
+  holdsUpUntilMs({ tasks }: Slot, next: Task): number | undefined {
     const hasPlace = this.#mayServe(next.node === undefined ? undefined : this.#view.node(next.node))
     if (!isHomeless(this.#view, tasks) && !(this.#isFull && hasPlace)) return undefined
     // A slot that never had a node replaces nothing and may wait indefinitely, so it does not block.
     if (tasks.every(({ node }) => node === undefined)) return Number.NEGATIVE_INFINITY
     const last = tasks.at(-1)
     if (last === undefined || last.node !== undefined) return undefined
-    return unlessPutBack(last.createdAtMs + searchMs, last.createdAtMs, nowMs)
+    return last.createdAtMs + searchMs
   }
 
   /** False while no node could take the task's replacement. A mistyped constraint must not stop a running task. */
@@ -160,10 +159,7 @@ export function nextReplacements(places: readonly Place[], freshness: Freshness,
   const running = outdated.find((each) => !isDown(each) && freshness.canReplace(each.task))?.task
   if (running === undefined) return { tasks: idle, wakeAtMs: undefined }
   const down = places.filter(({ occupancy }) => isDown(occupancy))
-  const waits = [
-    trialUntilMs(places, freshness, nowMs),
-    ...down.map(({ slot }) => freshness.holdsUpUntilMs(slot, running, nowMs)),
-  ]
+  const waits = [trialUntilMs(places, freshness, nowMs), ...down.map(({ slot }) => freshness.holdsUpUntilMs(slot, running))]
   const underWay = waits.filter((untilMs) => untilMs === undefined || untilMs > nowMs)
   const wakeAtMs = underWay.reduce(earlier, undefined)
   return underWay.length > 0 ? { tasks: idle, wakeAtMs } : { tasks: [...idle, running], wakeAtMs: undefined }
@@ -181,8 +177,7 @@ function trialUntilMs(places: readonly Place[], freshness: Freshness, nowMs: num
   for (const { slot, occupancy } of places) {
     if (occupancy.state !== 'filled' || isDown(occupancy) || !freshness.isCurrent(occupancy.task)) continue
     const { task } = occupancy
-    // Of one that runs since a time to come the wall clock was set back: how long it runs nobody knows.
-    const sinceMs = task.observedAtMs > nowMs ? Number.NEGATIVE_INFINITY : task.observedAtMs
+    const sinceMs = task.observedAtMs
     if (sinceMs + trialMs > nowMs) onTrial.push(sinceMs + trialMs)
     else proved++
     if (freshness.hasFailed(slot, task)) failedUntilMs = Math.max(failedUntilMs, sinceMs + trialAfterFailureMs)

@@ -19,7 +19,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
     const name = view.node(node)?.name ?? node
     return `waits: ${taskId(unfenced.each)} may still run on ${name} and stops itself within ${seconds(unfenced.inMs)} of silence`
   }
-  const startMs = startsAtMs(view, before, task.startAfterMs, task.createdAtMs, nowMs)
+  const startMs = startsAtMs(view, before, task.startAfterMs, task.createdAtMs)
   if (startMs <= nowMs) return undefined
   const inTime = seconds(startMs - nowMs)
   return startMs === task.startAfterMs

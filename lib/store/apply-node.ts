@@ -231,7 +231,7 @@ function keepOut(draft: Draft, gone: readonly Node[]): void {
   )
   if (cluster === undefined || former.length === 0) return
   // Drop the oldest entries at the limit. An attacker who can create that many nodes has a join token and needs no old key.
-  const formerNodes = [...cluster.formerNodes.filter((each) => each.untilMs >= draft.atMs), ...former].slice(-formerNodesMax)
+  const formerNodes = [...cluster.formerNodes.filter((each) => each.untilMs >= draft.wallMs), ...former].slice(-formerNodesMax)
   // Keep the version. This happens at every restart of an ephemeral worker, and members need no immediate update.
   draft.write({ kind: 'cluster', key: '', record: { ...cluster, formerNodes } })
 }

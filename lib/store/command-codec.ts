@@ -163,7 +163,13 @@ const requestId = refine(string, (id, path) => {
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected 1 to ${requestIdMax} characters, got ${id.length}`, { path })
 })
 
-const commandReader = object({ requestId, atMs: number, by: string, ops: array(opReader) }) as Reader<StoreCommand>
+const commandReader = object({
+  requestId,
+  atMs: number,
+  wallMs: optional(number),
+  by: string,
+  ops: array(opReader),
+}) as Reader<StoreCommand>
 
 // Compiles only while every operation of the model has a reader here.
 type Missing = Exclude<Op['op'], Read<typeof opReader>['op']>

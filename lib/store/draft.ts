@@ -17,16 +17,19 @@ export class Draft {
   readonly version: number
   /** See `StoreCommand.atMs`. */
   readonly atMs: number
+  /** See `StoreCommand.wallMs`. */
+  readonly wallMs: number
   /** See `StoreCommand.by`. */
   readonly by: string
   /** Previous values of the rows, in the order of their first write. */
   readonly #was: (Row | ForgottenSlots)[] = []
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
 
-  constructor(tables: Tables, version: number, { atMs, by }: Pick<StoreCommand, 'atMs' | 'by'>) {
+  constructor(tables: Tables, version: number, { atMs, wallMs = atMs, by }: Pick<StoreCommand, 'atMs' | 'wallMs' | 'by'>) {
     this.tables = tables
     this.version = version
     this.atMs = atMs
+    this.wallMs = wallMs
     this.by = by
   }
 

@@ -7,12 +7,14 @@ import { type ErrorCode, type ErrorDetail, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
+import { levelOf } from '../model/level.js'
 import type { Storage } from '../storage/index.js'
 import { AppliedNote } from './applied-note.js'
 import { applyCommand } from './apply.js'
 import type { Change, StoreChange } from './changes.js'
 import { decodeCommand, encodeCommand } from './command-codec.js'
 import { decide } from './decide.js'
+import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import type { Row } from './rows.js'
 import { snapshotChunks, tablesFromChunks } from './snapshot.js'
@@ -52,6 +54,8 @@ export type Accepted = Extract<Outcome, { ok: true }>
 export type ChangeListener = (changes: readonly Change[], version: number) => void
 
 export class Store implements AsyncDisposable {
+  /** The clock behind every timestamp in the tables. */
+  readonly time: LeaderTime
   readonly #clock: Clock
   readonly #random: Random
   readonly #propose: Propose | undefined
@@ -73,6 +77,7 @@ export class Store implements AsyncDisposable {
   }
 
   private constructor({ propose, clock, random }: StoreOptions, note: AppliedNote | undefined) {
+    this.time = new LeaderTime(clock)
     this.#clock = clock
     this.#random = random
     this.#propose = propose
@@ -114,6 +119,7 @@ export class Store implements AsyncDisposable {
       tables.version = index
       return command
     }
+    this.time.advanceTo(command.atMs)
     const { outcome, changes } = applyCommand(tables, command, index)
     for (const change of changes) this.#unpublished.push(change)
     return outcome
@@ -145,6 +151,7 @@ export class Store implements AsyncDisposable {
     }
     tables.version = index
     this.#tables = tables
+    this.time.restore(tables)
     this.#unpublished = []
     this.#note?.reached(index)
     this.#watchers.reset(index)
@@ -179,7 +186,7 @@ export class Store implements AsyncDisposable {
 
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
-    const command: StoreCommand = { requestId, atMs: this.#clock.wallMs(), by, ops }
+    const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
     const data = encodeCommand(command)
     if (this.#propose === undefined) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
@@ -241,7 +248,7 @@ export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: fals
 function wordsOf(code: string, detail: unknown): string {
   const said = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
   const facts = said.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
-  return `refused already when it was first asked (${[code, ...facts].join(', ')}); look at how things are now, and ask anew`
+  return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`
 }
 
 /** Returns the command, or for malformed bytes a refusal that is the same on every replica. */

@@ -88,56 +88,50 @@ t.test('a manager that does not lead refuses every call', async (t) => {
   await dispatcher.stop()
 })
 
-t.test(
-  'under a new leader nodes are unknown until they register, or down after the pause tolerance',
-  async (t) => {
-    const { dispatcher, open, states, pass, view } = await world()
-    dispatcher.start()
-    await pass(50)
-    t.same(states(), ['unknown', 'unknown'])
-    const opened = await open(a, hello)
-    t.match(opened, { session: /^[0-9a-z]{12}$/, managers: [{ node: 'm' }] })
-    t.ok(opened.heartbeatMs >= 750 && opened.heartbeatMs <= 1000)
-    t.match(view.node(a), { state: 'ready', address: 'h:9', description })
-    for (let beat = 0; beat < 35; beat++) {
-      if (beat === 20) t.same(states(), ['ready', 'unknown'])
-      await pass(900)
-      await dispatcher.beat(a, opened.session)
-    }
-    t.same(states(), ['ready', 'down'])
-    t.equal(view.node(b)?.message, 'no heartbeat')
-    await dispatcher.stop()
-  },
-)
+t.test('under a new leader nodes are unknown until they register, or down after the pause tolerance', async (t) => {
+  const { dispatcher, open, states, pass, view } = await world()
+  dispatcher.start()
+  await pass(50)
+  t.same(states(), ['unknown', 'unknown'])
+  const opened = await open(a, hello)
+  t.match(opened, { session: /^[0-9a-z]{12}$/, managers: [{ node: 'm' }] })
+  t.ok(opened.heartbeatMs >= 750 && opened.heartbeatMs <= 1000)
+  t.match(view.node(a), { state: 'ready', address: 'h:9', description })
+  for (let beat = 0; beat < 35; beat++) {
+    if (beat === 20) t.same(states(), ['ready', 'unknown'])
+    await pass(900)
+    await dispatcher.beat(a, opened.session)
+  }
+  t.same(states(), ['ready', 'down'])
+  t.equal(view.node(b)?.message, 'no heartbeat')
+  await dispatcher.stop()
+})
 
-t.test(
-  'a heartbeat reply reports the age of the last quorum confirmation, and resets the node’s silence',
-  async (t) => {
-    let isBehind = true
-    const confirm = async (): Promise<void> => {
-      if (!isBehind) throw new Error('no quorum')
-    }
-    const { dispatcher, open, pass } = await world(undefined, undefined, 'refused', confirm)
-    t.equal(dispatcher.silentMs(a), 0, 'a manager that does not lead reports no silence')
-    dispatcher.start()
-    await pass(400)
-    t.equal(dispatcher.silentMs(b), 400)
-    const { session } = await open(a, hello)
-    await pass(2_000)
-    const sure = await dispatcher.beat(a, session)
-    t.ok((sure.ledAgoMs as number) < 1_000)
-    t.equal(dispatcher.silentMs(a), 0)
-    isBehind = false
-    await pass(2_500)
-    t.equal(dispatcher.silentMs(a), 2_500)
-    const unsure = await dispatcher.beat(a, session)
-    t.equal(unsure.ledAgoMs, (sure.ledAgoMs as number) + 2_500)
-    await t.rejects(dispatcher.beat(b, session), { code: 'ERR_SKEIN_SESSION_INVALID' })
-    t.ok(dispatcher.silentMs(b) > 4_800, 'a refusal does not reset the silence')
-    await dispatcher.stop()
-    t.equal(dispatcher.silentMs(a), 0)
-  },
-)
+t.test('a heartbeat reply reports the age of the last quorum confirmation, and resets the node’s silence', async (t) => {
+  let isBehind = true
+  const confirm = async (): Promise<void> => {
+    if (!isBehind) throw new Error('no quorum')
+  }
+  const { dispatcher, open, pass } = await world(undefined, undefined, 'refused', confirm)
+  t.equal(dispatcher.silentMs(a), 0, 'a manager that does not lead reports no silence')
+  dispatcher.start()
+  await pass(400)
+  t.equal(dispatcher.silentMs(b), 400)
+  const { session } = await open(a, hello)
+  await pass(2_000)
+  const sure = await dispatcher.beat(a, session)
+  t.ok((sure.ledAgoMs as number) < 1_000)
+  t.equal(dispatcher.silentMs(a), 0)
+  isBehind = false
+  await pass(2_500)
+  t.equal(dispatcher.silentMs(a), 2_500)
+  const unsure = await dispatcher.beat(a, session)
+  t.equal(unsure.ledAgoMs, (sure.ledAgoMs as number) + 2_500)
+  await t.rejects(dispatcher.beat(b, session), { code: 'ERR_SKEIN_SESSION_INVALID' })
+  t.ok(dispatcher.silentMs(b) > 4_800, 'a refusal does not reset the silence')
+  await dispatcher.stop()
+  t.equal(dispatcher.silentMs(a), 0)
+})
 
 t.test('without a confirm function, replies carry no confirmation age', async (t) => {
   const { dispatcher, open, pass } = await world()
@@ -226,23 +220,20 @@ for (const found of ['accepting', 'silent', 'local'] as const) {
   })
 }
 
-t.test(
-  'a broken link and a refused dial mark a node down within a second, unless it makes contact',
-  async (t) => {
-    const { dispatcher, open, states, pass } = await world()
-    dispatcher.start()
-    await open(a, hello)
-    const { session } = await open(b, hello)
-    dispatcher.linkDown(a, 'reset')
-    dispatcher.linkDown(b, 'reset')
-    await pass(900)
-    t.same(states(), ['ready', 'ready'])
-    await dispatcher.beat(b, session)
-    await pass(150)
-    t.same(states(), ['down', 'ready'])
-    await dispatcher.stop()
-  },
-)
+t.test('a broken link and a refused dial mark a node down within a second, unless it makes contact', async (t) => {
+  const { dispatcher, open, states, pass } = await world()
+  dispatcher.start()
+  await open(a, hello)
+  const { session } = await open(b, hello)
+  dispatcher.linkDown(a, 'reset')
+  dispatcher.linkDown(b, 'reset')
+  await pass(900)
+  t.same(states(), ['ready', 'ready'])
+  await dispatcher.beat(b, session)
+  await pass(150)
+  t.same(states(), ['down', 'ready'])
+  await dispatcher.stop()
+})
 
 t.test('the leader marks no node down right after its own stall', async (t) => {
   const { dispatcher, open, states, clock, pass } = await world()

@@ -81,20 +81,21 @@ t.test('silence of 4 s degrades a worker and moves nothing; past 30 s it is down
   )
 })
 
-t.test(
-  'a broken link and a refused dial mark a node down within a second, unless it has made contact since',
-  async (t) => {
-    for (const ended of ['reset', 'refused', 'closed'] as const) {
-      t.equal(one(999, { heardMs: -500, ended, endedMs: 0 }), 'ready')
-      t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0 }), 'down', ended)
-      t.equal(one(1_000, { heardMs: 10, ended, endedMs: 0 }), 'ready')
-      t.equal(one(2_999, { heardMs: 0, ended, endedMs: 0, isConfirmed: false }), 'ready', 'a broken link alone proves nothing')
-      t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: 600 } }), 'ready')
-      t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }), 'down', 'contact before the link ended does not count')
-    }
-    for (const ended of ['silent', 'local'] as const) t.equal(one(2_000, { heardMs: 0, ended, endedMs: 500 }), 'ready', ended)
-  },
-)
+t.test('a broken link and a refused dial mark a node down within a second, unless it has made contact since', async (t) => {
+  for (const ended of ['reset', 'refused', 'closed'] as const) {
+    t.equal(one(999, { heardMs: -500, ended, endedMs: 0 }), 'ready')
+    t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0 }), 'down', ended)
+    t.equal(one(1_000, { heardMs: 10, ended, endedMs: 0 }), 'ready')
+    t.equal(one(2_999, { heardMs: 0, ended, endedMs: 0, isConfirmed: false }), 'ready', 'a broken link alone proves nothing')
+    t.equal(one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: 600 } }), 'ready')
+    t.equal(
+      one(1_000, { heardMs: -500, ended, endedMs: 0, member: { heardMs: -200 } }),
+      'down',
+      'contact before the link ended does not count',
+    )
+  }
+  for (const ended of ['silent', 'local'] as const) t.equal(one(2_000, { heardMs: 0, ended, endedMs: 500 }), 'ready', ended)
+})
 
 t.test('two accusers mark a node down after 7.5 s of silence; one accuser does not, even with a broken link', async (t) => {
   const failed = { state: 'failed', accusers: 2, sinceMs: 5_000, heardMs: 2_000 } as const
@@ -104,7 +105,11 @@ t.test('two accusers mark a node down after 7.5 s of silence; one accuser does n
   t.equal(one(9_499, { heardMs: 1_000, member: failed }), 'degraded', 'a membership packet counts like a heartbeat')
   const late = { ...failed, sinceMs: 12_000 }
   t.equal(one(12_199, { heardMs: 2_000, member: late }), 'degraded')
-  t.equal(one(12_200, { heardMs: 2_000, member: late }), 'down', 'in a large cluster the failure report arrives after a longer silence')
+  t.equal(
+    one(12_200, { heardMs: 2_000, member: late }),
+    'down',
+    'in a large cluster the failure report arrives after a longer silence',
+  )
   t.equal(one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 } }), 'degraded')
   t.equal(
     one(9_500, { heardMs: 2_000, member: { ...failed, accusers: 1 }, ended: 'reset', endedMs: 4_000, isConfirmed: false }),
@@ -113,17 +118,14 @@ t.test('two accusers mark a node down after 7.5 s of silence; one accuser does n
   t.equal(one(8_000, { heardMs: 5_500, member: failed }), 'ready', 'the node made contact after the failure report')
 })
 
-t.test(
-  'a node that refused two members is down at once, unless its link can still deliver a heartbeat',
-  async (t) => {
-    const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
-    t.equal(one(5_000, { heardMs: 2_000, member: refused }), 'down')
-    t.equal(one(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
-    t.equal(one(5_900, { heardMs: 4_800, member: refused }), 'degraded', 'a node that can dial out and not be dialled')
-    t.equal(one(5_900, { heardMs: 5_800, member: refused }), 'ready', 'and its beat')
-    t.equal(one(6_300, { heardMs: 4_800, member: refused }), 'down')
-  },
-)
+t.test('a node that refused two members is down at once, unless its link can still deliver a heartbeat', async (t) => {
+  const refused = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 5_000, heardMs: 2_000 } as const
+  t.equal(one(5_000, { heardMs: 2_000, member: refused }), 'down')
+  t.equal(one(5_000, { heardMs: 4_800, member: refused, ended: 'reset', endedMs: 4_990 }), 'down', 'its link broke off too')
+  t.equal(one(5_900, { heardMs: 4_800, member: refused }), 'degraded', 'a node that can dial out and not be dialled')
+  t.equal(one(5_900, { heardMs: 5_800, member: refused }), 'ready', 'and its beat')
+  t.equal(one(6_300, { heardMs: 4_800, member: refused }), 'down')
+})
 
 t.test('a paused process is degraded at once, and its tasks are not moved before the tolerance', async (t) => {
   const member = { state: 'degraded', accusers: 3, sinceMs: 1_500, heardMs: 900 } as const
@@ -202,52 +204,43 @@ t.test('when a third of the nodes fall silent together none of them is down for 
   )
 })
 
-t.test(
-  'the brake counts silent nodes that are not down yet, so it also holds the first to time out',
-  async (t) => {
-    const { changes } = judge(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
-    t.same(
-      changes.map(({ state }) => state),
-      ['degraded', 'degraded', 'degraded'],
-    )
-  },
-)
+t.test('the brake counts silent nodes that are not down yet, so it also holds the first to time out', async (t) => {
+  const { changes } = judge(30_000, [{ heardMs: 0 }, { heardMs: 20_000 }, { heardMs: 26_000 }, {}, {}, {}])
+  t.same(
+    changes.map(({ state }) => state),
+    ['degraded', 'degraded', 'degraded'],
+  )
+})
 
-t.test(
-  'the brake holds nodes reported as silent, but not nodes whose machines refuse connections',
-  async (t) => {
-    const failed: Given = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
-    t.same(
-      judge(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
-      ['degraded', 'degraded', 'degraded'],
-    )
-    const dead: Given = { heardMs: 0, ended: 'reset', endedMs: 500 }
-    t.same(
-      judge(2_000, [dead, dead, dead, {}, {}]).changes.map(({ state }) => state),
-      ['down', 'down', 'down'],
-    )
-  },
-)
+t.test('the brake holds nodes reported as silent, but not nodes whose machines refuse connections', async (t) => {
+  const failed: Given = { heardMs: 0, member: { state: 'failed', accusers: 3, sinceMs: 6_000, heardMs: 0 } }
+  t.same(
+    judge(8_000, [failed, failed, failed, {}, {}]).changes.map(({ state }) => state),
+    ['degraded', 'degraded', 'degraded'],
+  )
+  const dead: Given = { heardMs: 0, ended: 'reset', endedMs: 500 }
+  t.same(
+    judge(2_000, [dead, dead, dead, {}, {}]).changes.map(({ state }) => state),
+    ['down', 'down', 'down'],
+  )
+})
 
-t.test(
-  'held nodes stay held while others return, until the hold expires',
-  async (t) => {
-    const well = Array.from({ length: 4 }, (): Given => ({}))
-    const silent: Given[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
-    const { changes, held } = judge(4_000, [...silent, ...well])
-    t.equal(held.length, 0, 'none would be down yet')
-    t.same(new Set(changes.map(({ message }) => message)), new Set([heldWords]), 'the hold is already recorded')
-    const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldWords }))
-    const oneIsBack = (nowMs: number): Verdicts =>
-      judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
-    for (const nowMs of [31_000, 63_299])
-      t.match(oneIsBack(nowMs), { changes: [{ node: 'n0002', state: 'ready' }], held: ['n0000', 'n0001'] })
-    t.same(
-      oneIsBack(63_300).changes.map(({ state }) => state),
-      ['down', 'down', 'ready'],
-    )
-  },
-)
+t.test('held nodes stay held while others return, until the hold expires', async (t) => {
+  const well = Array.from({ length: 4 }, (): Given => ({}))
+  const silent: Given[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
+  const { changes, held } = judge(4_000, [...silent, ...well])
+  t.equal(held.length, 0, 'none would be down yet')
+  t.same(new Set(changes.map(({ message }) => message)), new Set([heldWords]), 'the hold is already recorded')
+  const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldWords }))
+  const oneIsBack = (nowMs: number): Verdicts =>
+    judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
+  for (const nowMs of [31_000, 63_299])
+    t.match(oneIsBack(nowMs), { changes: [{ node: 'n0002', state: 'ready' }], held: ['n0000', 'n0001'] })
+  t.same(
+    oneIsBack(63_300).changes.map(({ state }) => state),
+    ['down', 'down', 'ready'],
+  )
+})
 
 t.test('a silent session counts towards the brake even while membership reports the node alive', async (t) => {
   const believed: Given = { heardMs: 0, member: { heardMs: 29_000 } }

@@ -74,38 +74,35 @@ t.test('a load report expires after three periods on the local clock', async (t)
   t.equal(freshLoad(load, undefined), undefined)
 })
 
-t.test(
-  'for any rows: only known tasks of the row’s owner advance, and a second pass finds nothing',
-  async (t) => {
-    const { view, submit } = await world()
-    const ids = [...view.tasks()].map(taskId)
-    const any = fc.record({
-      owner: fc.constantFrom(...nodes, 'stranger0001'),
-      key: fc.constantFrom(...ids, 'service00001.1.2', 'service00002.1.1', 'nonsense'),
-      value: fc.record({ state: fc.constantFrom<TaskState>(...reportedStates), message: fc.constant('m') }),
-    })
-    const batches = fc.sample(fc.array(any, { maxLength: 12 }), { numRuns: 200, seed: 11 })
-    for (const rows of batches) {
-      const before = new Map([...view.tasks()].map((task) => [task.handle, task]))
-      const updates = findInRows(rows, view)
-      for (const { task: handle, state } of updates) {
-        const was = before.get(handle)
-        if (was === undefined || !canAdvance(was.observed, state) || (isTerminal(was.observed) !== false && !isTerminal(state)))
-          t.fail(`task ${handle} to ${state}`)
-        if (!rows.some(({ owner, key }) => was !== undefined && owner === was.node && key === taskId(was)))
-          t.fail(`task ${handle}: not its node`)
-      }
-      if (updates.length > 0) await submit({ op: 'tasks.observe', updates })
-      for (const task of view.tasks()) {
-        const was = before.get(task.handle)
-        if (was === undefined || (task.observed !== was.observed && !canAdvance(was.observed, task.observed)))
-          t.fail('a state fell')
-      }
-      const again = findInRows(rows, view).filter(({ task, state }) =>
-        updates.some((one) => one.task === task && one.state === state),
-      )
-      t.same(again, [], 'what was recorded is not recorded twice')
+t.test('for any rows: only known tasks of the row’s owner advance, and a second pass finds nothing', async (t) => {
+  const { view, submit } = await world()
+  const ids = [...view.tasks()].map(taskId)
+  const any = fc.record({
+    owner: fc.constantFrom(...nodes, 'stranger0001'),
+    key: fc.constantFrom(...ids, 'service00001.1.2', 'service00002.1.1', 'nonsense'),
+    value: fc.record({ state: fc.constantFrom<TaskState>(...reportedStates), message: fc.constant('m') }),
+  })
+  const batches = fc.sample(fc.array(any, { maxLength: 12 }), { numRuns: 200, seed: 11 })
+  for (const rows of batches) {
+    const before = new Map([...view.tasks()].map((task) => [task.handle, task]))
+    const updates = findInRows(rows, view)
+    for (const { task: handle, state } of updates) {
+      const was = before.get(handle)
+      if (was === undefined || !canAdvance(was.observed, state) || (isTerminal(was.observed) !== false && !isTerminal(state)))
+        t.fail(`task ${handle} to ${state}`)
+      if (!rows.some(({ owner, key }) => was !== undefined && owner === was.node && key === taskId(was)))
+        t.fail(`task ${handle}: not its node`)
     }
-    t.equal([...view.tasks()].length, ids.length, 'nothing was created')
-  },
-)
+    if (updates.length > 0) await submit({ op: 'tasks.observe', updates })
+    for (const task of view.tasks()) {
+      const was = before.get(task.handle)
+      if (was === undefined || (task.observed !== was.observed && !canAdvance(was.observed, task.observed)))
+        t.fail('a state fell')
+    }
+    const again = findInRows(rows, view).filter(({ task, state }) =>
+      updates.some((one) => one.task === task && one.state === state),
+    )
+    t.same(again, [], 'what was recorded is not recorded twice')
+  }
+  t.equal([...view.tasks()].length, ids.length, 'nothing was created')
+})

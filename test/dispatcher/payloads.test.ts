@@ -63,26 +63,23 @@ t.test('a node is sent the secrets of its own tasks, each once, and no other is 
   t.same(opened, ['secret000001', 'secret000002', 'secret000003'], 'no task uses the fourth secret')
 })
 
-t.test(
-  'a secret is dropped when its last task ends or is stopped, and sent again when needed',
-  async (t) => {
-    const { view, feedOf, submit } = await world()
-    const feed = feedOf(here)
-    feed.complete(view, [])
-    await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: '' }] })
-    t.match(feed.difference(view, []), { dropSecrets: ['secret000001'], set: [], remove: [] }, 'task 2 still needs the other')
-    await submit({ op: 'tasks.desire', tasks: [2], desired: 'shutdown' })
-    t.match(feed.difference(view, []), { dropSecrets: ['secret000002'], set: [{ desired: 'shutdown' }] })
-    await submit(
-      { op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'ready' },
-      { op: 'tasks.assign', tasks: [4], nodes: [here] },
-    )
-    const again = feed.difference(view, [])
-    t.match(again?.set, [{ desired: 'ready' }])
-    t.same(idsOf(again as Assignments), ['secret000001', 'secret000002'])
-    t.equal(feed.difference(view, []), undefined)
-  },
-)
+t.test('a secret is dropped when its last task ends or is stopped, and sent again when needed', async (t) => {
+  const { view, feedOf, submit } = await world()
+  const feed = feedOf(here)
+  feed.complete(view, [])
+  await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: '' }] })
+  t.match(feed.difference(view, []), { dropSecrets: ['secret000001'], set: [], remove: [] }, 'task 2 still needs the other')
+  await submit({ op: 'tasks.desire', tasks: [2], desired: 'shutdown' })
+  t.match(feed.difference(view, []), { dropSecrets: ['secret000002'], set: [{ desired: 'shutdown' }] })
+  await submit(
+    { op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'ready' },
+    { op: 'tasks.assign', tasks: [4], nodes: [here] },
+  )
+  const again = feed.difference(view, [])
+  t.match(again?.set, [{ desired: 'ready' }])
+  t.same(idsOf(again as Assignments), ['secret000001', 'secret000002'])
+  t.equal(feed.difference(view, []), undefined)
+})
 
 t.test('a new stream sends all secrets again, except those of ended tasks', async (t) => {
   const { view, feedOf, submit } = await world()

@@ -25,6 +25,7 @@ async function world(t: { teardown(act: () => unknown): void }) {
   })
   const reconciler = new Reconciler({
     view: () => store.view(),
+    time: store.time,
     onChange: (listener) => store.onChange(listener),
     submit: (ops) => store.submit(ops, { by: 'leader' }),
     clock,

@@ -16,6 +16,7 @@ import {
 } from '../../lib/orchestrator/index.js'
 import { planPlacement } from '../../lib/scheduler/index.js'
 import { applyCommand } from '../../lib/store/apply.js'
+import { LeaderTime } from '../../lib/store/leader-time.js'
 import { Tables } from '../../lib/store/tables.js'
 import { someAccess } from '../store/access.js'
 
@@ -35,7 +36,9 @@ export type ServiceShape = Omit<ServiceSpec, 'task' | 'name'> &
 
 export class BenchCluster {
   readonly tables = new Tables()
-  nowMs = 1_000_000
+  #monotonicMs = 0
+  #wallOffsetMs = 1_000_000
+  readonly #time = new LeaderTime({ now: () => this.#monotonicMs, wallMs: () => this.#monotonicMs + this.#wallOffsetMs })
   /** How long the leader has not answered a node. */
   silence: Silence = () => 0
   readonly #services: Planner = (view, nowMs) => planServices(view, nowMs, this.silence)
@@ -45,6 +48,20 @@ export class BenchCluster {
   constructor({ taskHistory = defaultClusterSettings.taskHistory } = {}) {
     const settings = { ...defaultClusterSettings, taskHistory }
     this.apply({ op: 'cluster.found', id: 'cluster00000', access: someAccess, settings }, { op: 'cluster.level', level: 2 })
+  }
+
+  /** The leader's time. Assigning a later time lets the difference pass. */
+  get nowMs(): number {
+    return this.#time.now()
+  }
+
+  set nowMs(atMs: number) {
+    this.#monotonicMs += Math.max(0, atMs - this.nowMs)
+  }
+
+  /** Moves the wall clock in either direction while no time passes. */
+  shiftWallClock(byMs: number): void {
+    this.#wallOffsetMs += byMs
   }
 
   /** Applies operations as one command; a refusal is an error. */

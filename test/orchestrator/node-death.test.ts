@@ -26,7 +26,11 @@ t.test('a task that takes its node with it is moved at once the first time, then
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '8 nodes died while they ran it')
   cluster.nowMs += 60_000
   t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), undefined, 'it runs well now')
-  t.equal(deathsText(cluster.tables, cluster.inSlot(web, 1)[1] as Task, cluster.nowMs), undefined, 'only the newest attempt has the explanation')
+  t.equal(
+    deathsText(cluster.tables, cluster.inSlot(web, 1)[1] as Task, cluster.nowMs),
+    undefined,
+    'only the newest attempt has the explanation',
+  )
 })
 
 t.test('nodes that die after a minute or more are no fault of the task', async (t) => {

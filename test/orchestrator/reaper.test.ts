@@ -97,23 +97,21 @@ t.test('a wall clock jump of a day orphans no task of a node that made contact w
   t.same(cluster.picture(web), ['1.1 shutdown orphaned', '1.2 running pending'])
 })
 
-t.test(
-  'tasks are orphaned after a day even if the wall clock was a year ahead when their node went down',
-  async (t) => {
-    const { cluster, web } = crashing(5, 0)
-    const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
-    cluster.nowMs += 365 * orphanAfterMs
-    cluster.nodeState(node, 'down')
-    cluster.nowMs -= 365 * orphanAfterMs
-    let silenceMs = 60_000
-    cluster.silence = () => silenceMs
-    cluster.plan()
-    t.same(cluster.picture(web), ['1.1 running running', '1.2 running pending'])
-    silenceMs = 60 * 60_000
-    cluster.plan()
-    t.same(cluster.picture(web), ['1.1 shutdown orphaned', '1.2 running pending'])
-  },
-)
+t.test('tasks are orphaned after a day even if the wall clock was a year ahead when their node went down', async (t) => {
+  const { cluster, web } = crashing(5, 0)
+  const [node] = [...cluster.tables.nodes()].map(({ id }) => id) as [string]
+  cluster.shiftWallClock(365 * orphanAfterMs)
+  cluster.nodeState(node, 'down')
+  cluster.shiftWallClock(-365 * orphanAfterMs)
+  cluster.nowMs += orphanAfterMs
+  let silenceMs = 60_000
+  cluster.silence = () => silenceMs
+  cluster.plan()
+  t.same(cluster.picture(web), ['1.1 running running', '1.2 running pending'])
+  silenceMs = 60 * 60_000
+  cluster.plan()
+  t.same(cluster.picture(web), ['1.1 shutdown orphaned', '1.2 running pending'])
+})
 
 t.test('tasks of a removed service on a removed node are forgotten', async (t) => {
   const { cluster, web } = crashing(5, 0)

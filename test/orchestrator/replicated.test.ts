@@ -56,7 +56,11 @@ t.test('scaling down takes from the most crowded nodes, high slots first', async
   cluster.update(web, { replicas: 3 })
   cluster.plan()
   t.same(nodesOf(cluster.meantToRun(web)), ['n0', 'n1', 'n2'])
-  t.same(cluster.tasks(web).filter(({ desired }) => desired === 'remove').length, 4, 'the tasks stay marked for removal until they have ended')
+  t.same(
+    cluster.tasks(web).filter(({ desired }) => desired === 'remove').length,
+    4,
+    'the tasks stay marked for removal until they have ended',
+  )
   cluster.settle()
   t.equal(cluster.tasks(web).length, 3, 'and then forgotten')
 })

@@ -95,15 +95,12 @@ t.test('setting the wall clock back by an hour does not change a restart delay',
     const { cluster, web } = running({ delayMs: 3_000 })
     cluster.observe(newest(cluster, web), 'failed')
     if (when === 'while it waits') cluster.plan()
-    cluster.nowMs += 1_000 - 3_600_000
+    cluster.shiftWallClock(-3_600_000)
+    cluster.nowMs += 2_999
     cluster.plan()
     cluster.obey()
-    if (when === 'while it waits') {
-      t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'], when)
-      continue
-    }
     t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 ready ready'], when)
-    cluster.nowMs += 3_000
+    cluster.nowMs += 1
     cluster.plan()
     cluster.obey()
     t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'], when)
@@ -111,15 +108,16 @@ t.test('setting the wall clock back by an hour does not change a restart delay',
   const { cluster, web } = running({ delayMs: 3_000 })
   cluster.observe(newest(cluster, web), 'failed')
   cluster.plan()
-  cluster.nowMs -= 2_000
+  cluster.shiftWallClock(-2_000)
   t.same(cluster.pass(), [], 'another leader whose clock is a little behind keeps the delay')
 })
 
 t.test('attempts made while the wall clock was a day ahead still leave the restart window', async (t) => {
   const { cluster, web } = running({ attemptsMax: 3, windowMs: 600_000, delayMs: 0 })
-  cluster.nowMs += 24 * 3_600_000
+  cluster.shiftWallClock(24 * 3_600_000)
   for (let attempt = 0; attempt < 3; attempt++) endAndRestart(cluster, web, 'failed')
-  cluster.nowMs -= 19 * 3_600_000
+  cluster.shiftWallClock(-24 * 3_600_000)
+  cluster.nowMs += 5 * 3_600_000
   endAndRestart(cluster, web, 'failed')
   t.equal(newest(cluster, web).observed, 'running')
 })

@@ -220,10 +220,10 @@ for (const [how, lose] of [
 
 t.test('a slot that lost its node while the wall clock was a day ahead does not block updates for a day', async (t) => {
   const { cluster, web } = running({ replicas: 3, placement: { maxPerNode: 1 } })
-  cluster.nowMs += 24 * 3_600_000
+  cluster.shiftWallClock(24 * 3_600_000)
   cluster.nodeState(cluster.meantToRun(web)[0]?.node as string, 'down')
   cluster.settle()
-  cluster.nowMs -= 24 * 3_600_000
+  cluster.shiftWallClock(-24 * 3_600_000)
   cluster.update(web, { replicas: 3, placement: { maxPerNode: 1 }, task: { command: ['v2'] } })
   const beganMs = cluster.nowMs
   cluster.settleWithin()
@@ -334,7 +334,7 @@ t.test('setting the wall clock back does not block an update', async (t) => {
   const { cluster, web } = running({ replicas: 3 })
   cluster.update(web, { replicas: 3, task: { command: ['v2'] } })
   cluster.settle()
-  cluster.nowMs -= 3_600_000
+  cluster.shiftWallClock(-3_600_000)
   cluster.settleWithin()
   t.same(versions(cluster, web), [2, 2, 2])
 })

@@ -383,7 +383,11 @@ t.test('no two nodes share a name, not even with one that is down', async (t) =>
   const taken = { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'name-node00000001' } }
   t.match(world.apply(twin), taken)
   t.match(world.apply({ op: 'node.update', id: 'node00000002', name: 'name-node00000001' }), taken)
-  t.match(world.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }), { ok: true }, 'a node may keep its own name')
+  t.match(
+    world.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }),
+    { ok: true },
+    'a node may keep its own name',
+  )
   world.apply({ op: 'node.remove', id: 'node00000001' })
   t.match(world.apply(twin), { ok: true }, 'free again once that node is removed')
 })

@@ -48,30 +48,27 @@ t.test('a spec with an absent optional field compares equal after a restore', as
   t.equal(restored.spec('service00001', 1)?.task.options, null)
 })
 
-t.test(
-  'a snapshot is point-in-time, has bounded chunks, and decodes however it is split',
-  async (t) => {
-    const tables = new Tables()
-    const value = new Uint8Array(700_000).fill(7)
-    for (const [at, key] of ['a', 'b', 'c'].entries()) applyCommand(tables, command(key, [{ op: 'kv.put', key, value }]), at + 1)
-    const lazy = snapshotChunks(tables)
-    applyCommand(tables, command('later', [{ op: 'kv.put', key: 'later', value }]), 4)
-    const chunks = [...lazy]
-    t.ok(chunks.length > 8)
-    t.ok(chunks.every((chunk) => chunk.length <= snapshotChunkBytes))
-    const whole = Buffer.concat(chunks)
-    async function* crumbs() {
-      for (let at = 0; at < whole.length; at += 99_991) yield whole.subarray(at, at + 99_991)
-    }
-    const restored = await tablesFromChunks(crumbs())
-    t.equal(restored.version, 3)
-    t.same(
-      Array.from(restored.keys(''), (each) => each.key),
-      ['a', 'b', 'c'],
-    )
-    t.ok(Buffer.from(restored.key('b')?.value ?? []).equals(value))
-  },
-)
+t.test('a snapshot is point-in-time, has bounded chunks, and decodes however it is split', async (t) => {
+  const tables = new Tables()
+  const value = new Uint8Array(700_000).fill(7)
+  for (const [at, key] of ['a', 'b', 'c'].entries()) applyCommand(tables, command(key, [{ op: 'kv.put', key, value }]), at + 1)
+  const lazy = snapshotChunks(tables)
+  applyCommand(tables, command('later', [{ op: 'kv.put', key: 'later', value }]), 4)
+  const chunks = [...lazy]
+  t.ok(chunks.length > 8)
+  t.ok(chunks.every((chunk) => chunk.length <= snapshotChunkBytes))
+  const whole = Buffer.concat(chunks)
+  async function* crumbs() {
+    for (let at = 0; at < whole.length; at += 99_991) yield whole.subarray(at, at + 99_991)
+  }
+  const restored = await tablesFromChunks(crumbs())
+  t.equal(restored.version, 3)
+  t.same(
+    Array.from(restored.keys(''), (each) => each.key),
+    ['a', 'b', 'c'],
+  )
+  t.ok(Buffer.from(restored.key('b')?.value ?? []).equals(value))
+})
 
 t.test('a snapshot with missing or extra data, a wrong row count or another format is refused', async (t) => {
   const tables = new Tables()

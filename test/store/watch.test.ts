@@ -193,20 +193,17 @@ t.test('a watch releases its resources when the reader returns', async (t) => {
   t.equal(clock.pending, 0)
 })
 
-t.test(
-  'an abandoned watch ends when its signal fires or the store closes',
-  async (t) => {
-    const { store, clock } = await openHarness()
-    const before = clock.pending
-    const abort = new AbortController()
-    await take(store.watch({ signal: abort.signal })[Symbol.asyncIterator](), 1)
-    abort.abort()
-    t.equal(clock.pending, before, 'its timer is gone with the signal')
-    await take(store.watch()[Symbol.asyncIterator](), 1)
-    await store.close()
-    t.equal(clock.pending, 0, 'and with the store')
-  },
-)
+t.test('an abandoned watch ends when its signal fires or the store closes', async (t) => {
+  const { store, clock } = await openHarness()
+  const before = clock.pending
+  const abort = new AbortController()
+  await take(store.watch({ signal: abort.signal })[Symbol.asyncIterator](), 1)
+  abort.abort()
+  t.equal(clock.pending, before, 'its timer is gone with the signal')
+  await take(store.watch()[Symbol.asyncIterator](), 1)
+  await store.close()
+  t.equal(clock.pending, 0, 'and with the store')
+})
 
 t.test('buffered values are limited in bytes, and a reader that overflows gets a resync', async (t) => {
   const watchers = new Watchers(new ManualClock(), 0)

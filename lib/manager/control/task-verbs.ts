@@ -1,15 +1,15 @@
 /** The verbs about tasks. All are read-only. */
 import type { ControlVerbs } from '../../api/control.js'
 import type { Task, Why } from '../../api/types.js'
-import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
+import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
 export interface TaskVerbsWorld extends LiveFacts {
-  readonly clock: Pick<Clock, 'wallMs'>
+  readonly store: Pick<Store, 'time'>
   placement(task: TaskRecord): Why['placement']
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
@@ -31,7 +31,13 @@ export function taskVerbs(view: () => View, world: TaskVerbsWorld): TaskVerbs {
         return { items: tasks, version, stale: false }
       }
       const { tasks, next } = pageOfTasks(view(), filter, after)
-      return { items: tasks.map(shown), version, stale: false, atMs: world.clock.wallMs(), ...(next !== undefined && { next }) }
+      return {
+        items: tasks.map(shown),
+        version,
+        stale: false,
+        atMs: world.store.time.peek(),
+        ...(next !== undefined && { next }),
+      }
     },
     'tasks.get': async ({ ref }) => shown(resolveTask(view(), ref)),
     'tasks.why': async ({ ref }) => why(view(), resolveTask(view(), ref), world),

@@ -3,12 +3,12 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { isEphemeralWorker, type Node } from '../../model/node.js'
 import { isRestoredNode } from '../../model/restored-node.js'
-import { missedForMs, unlessPutBack } from '../../orchestrator/index.js'
+import { missedForMs } from '../../orchestrator/index.js'
 import type { Store } from '../../store/store.js'
 import type { Duty } from './leadership.js'
 
 export interface EphemeralKeeperWorld {
-  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
   readonly clock: Clock
   readonly logger: Logger
   /** Milliseconds since this leader last had contact with the node, on its monotonic clock. */
@@ -42,9 +42,9 @@ export class EphemeralKeeper implements Duty {
 
   /** Never rejects. The next pass finds any nodes that could not be deleted. */
   async #look(): Promise<void> {
-    const { store, clock, logger, silence } = this.#world
-    const nowMs = clock.wallMs()
-    const isOld = ({ stateAtMs }: Node): boolean => unlessPutBack(stateAtMs + shownMs, stateAtMs, nowMs) <= nowMs
+    const { store, logger, silence } = this.#world
+    const nowMs = store.time.now()
+    const isOld = ({ stateAtMs }: Node): boolean => stateAtMs + shownMs <= nowMs
     const gone = [...store.view().nodes()].filter(
       (node) =>
         isEphemeralWorker(node) &&

@@ -42,6 +42,7 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   let silenceMs = shownMs
   const keeper = new EphemeralKeeper({
     store: {
+      time: store.time,
       view: () => store.view(),
       submit: async (ops, options) => {
         if (failures-- > 0) throw new Error('no quorum')
@@ -76,8 +77,10 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
 t.test('setting the wall clock back by a year does not keep dead workers for a year', async (t) => {
   const { store, clock, submit } = await openHarness()
   await submit(found, ...worker('node00000001', true))
-  const putRight = { after: clock.after.bind(clock), wallMs: () => clock.wallMs() - 365 * shownMs } as typeof clock
-  const keeper = new EphemeralKeeper({ store, clock: putRight, logger: silentLogger, silence: () => shownMs })
+  const correctedMs = clock.wallMs() - 365 * shownMs
+  clock.wallMs = () => correctedMs + clock.now()
+  clock.advance(shownMs)
+  const keeper = new EphemeralKeeper({ store, clock, logger: silentLogger, silence: () => shownMs })
   keeper.start()
   await keeper.stop()
   t.same([...store.view().nodes()], [])
