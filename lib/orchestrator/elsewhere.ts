@@ -3,6 +3,7 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { couldRun, speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
+import { ViewCache } from './view-cache.js'
 
 /**
  * Decides when to try a rejected task on another node. Returns `later` if `last` went to a node already known to reject it,
@@ -19,19 +20,16 @@ export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec
   return undefined
 }
 
-/** Caches the last result until the tables change, because it is needed for each slot of a service in turn. */
-const latest = new WeakMap<View, { readonly key: string; readonly nodes: ReadonlyMap<string, number> }>()
+const cache = new ViewCache<ReadonlyMap<string, number>>()
 
 /** The nodes that rejected this version or on which it failed early, each with the time of its first failure. */
 function triedNodes(view: View, service: string, specVersion: number): ReadonlyMap<string, number> {
-  const key = `${view.version} ${service} ${specVersion}`
-  const known = latest.get(view)
-  if (known?.key === key) return known.nodes
-  const nodes = new Map<string, number>()
-  for (const task of view.tasksOfService(service)) {
-    if (task.specVersion !== specVersion || task.node === undefined || !speaksAgainstNode(task)) continue
-    nodes.set(task.node, Math.min(task.observedAtMs, nodes.get(task.node) ?? Number.POSITIVE_INFINITY))
-  }
-  latest.set(view, { key, nodes })
-  return nodes
+  return cache.get(view, `${service} ${specVersion}`, () => {
+    const nodes = new Map<string, number>()
+    for (const task of view.tasksOfService(service)) {
+      if (task.specVersion !== specVersion || task.node === undefined || !speaksAgainstNode(task)) continue
+      nodes.set(task.node, Math.min(task.observedAtMs, nodes.get(task.node) ?? Number.POSITIVE_INFINITY))
+    }
+    return nodes
+  })
 }

@@ -3,6 +3,7 @@ import { isTerminal, notReplacedWords, type Task } from '../model/task.js'
 import { obstacleFor, summaryOf } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { freshnessOf } from './update.js'
+import { ViewCache } from './view-cache.js'
 
 /** Returns a human-readable reason, or undefined if the task is current or can be replaced. */
 export function heldUpdate(view: View, task: Task): string | undefined {
@@ -13,16 +14,12 @@ export function heldUpdate(view: View, task: Task): string | undefined {
   return obstacle && `${notReplacedWords}: ${obstacle}`
 }
 
-/** Caches the last result until the tables change, because it is needed for each task of a service in turn. */
-const latest = new WeakMap<View, { readonly key: string; readonly words: string | undefined }>()
+const cache = new ViewCache<string | undefined>()
 
 function obstacleOf(view: View, id: string): string | undefined {
-  const key = `${view.version} ${id}`
-  const known = latest.get(view)
-  if (known?.key === key) return known.words
-  const service = view.service(id)
-  const report = service && obstacleFor(view, service)
-  const words = report && summaryOf(report)
-  latest.set(view, { key, words })
-  return words
+  return cache.get(view, id, () => {
+    const service = view.service(id)
+    const report = service && obstacleFor(view, service)
+    return report && summaryOf(report)
+  })
 }

@@ -20,7 +20,7 @@ type Restart = ResolvedServiceSpec['restart']
  */
 export function restartDelayMs(tasks: readonly Task[], last: Task, { delayMs, attemptsMax }: Restart): number {
   if (attemptsMax > 0 || last.observed === 'complete') return delayMs
-  return isSettled(tasks, last) ? delayMs : nextDelayMs(tasks, last, delayMs)
+  return runTimeMs(tasks, last) >= settledMs ? delayMs : nextDelayMs(tasks, last, delayMs)
 }
 
 /** Doubles the delay that preceded `last`, within the limits. Returns `delayMs` if `last` was not delayed. */
@@ -34,13 +34,13 @@ export function nextDelayMs(tasks: readonly Task[], last: Task, delayMs: number)
 }
 
 /**
- * True if the attempt ran long enough to reset the backoff. A rejected task never ran.
+ * How long an attempt ran. A rejected task never ran.
  * @param endMs When the attempt ended, if its record does not show an end.
  */
-export function isSettled(tasks: readonly Task[], task: Task, endMs = Number.POSITIVE_INFINITY): boolean {
-  if (task.observed === 'rejected') return false
+export function runTimeMs(tasks: readonly Task[], task: Task, endMs = Number.POSITIVE_INFINITY): number {
+  if (task.observed === 'rejected') return 0
   const startMs = task.observed === 'running' ? task.observedAtMs : Math.max(task.createdAtMs, task.startAfterMs ?? 0)
-  return Math.min(endMs, endedAtMs(tasks, task)) - startMs >= settledMs
+  return Math.min(endMs, endedAtMs(tasks, task)) - startMs
 }
 
 /** When an attempt ended or was replaced, whichever came first. A node may report the end long after the replacement. */

@@ -13,6 +13,7 @@ import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
 import type { Occupancy, Slot } from './slots.js'
 import { endedByItself, isMeantToRun } from './task-facts.js'
+import { ViewCache } from './view-cache.js'
 
 /** A slot that lost its node and finds no other within this time no longer blocks updates. */
 export const searchMs = 30_000
@@ -129,19 +130,15 @@ export function isCurrent(view: View, task: Task): boolean {
   return freshnessOf(view, task.service)?.isCurrent(task) ?? false
 }
 
-/** Caches the last result until the tables change, because it is needed for each task of a service in turn. */
-const latest = new WeakMap<View, { readonly key: string; readonly freshness: Freshness | undefined }>()
+const cache = new ViewCache<Freshness | undefined>()
 
 /** Takes a service id. Returns undefined if the service is gone. */
 export function freshnessOf(view: View, id: string): Freshness | undefined {
-  const key = `${view.version} ${id}`
-  const known = latest.get(view)
-  if (known?.key === key) return known.freshness
-  const service = view.service(id)
-  const spec = service && view.spec(id, service.specVersion)
-  const freshness = service && spec && new Freshness(view, service, spec)
-  latest.set(view, { key, freshness })
-  return freshness
+  return cache.get(view, id, () => {
+    const service = view.service(id)
+    const spec = service && view.spec(id, service.specVersion)
+    return service && spec && new Freshness(view, service, spec)
+  })
 }
 
 export interface Replacements {

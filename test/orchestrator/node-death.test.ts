@@ -82,3 +82,46 @@ t.test('graceful shutdowns of several peers in a row cause no delay', async (t) 
     t.match(newest(cluster, web), { generation: stop + 2, observed: 'running' })
   }
 })
+
+t.test('a task that has killed two of three workers waits 30 s before it runs on the last', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.apply({ op: 'node.update', id: cluster.node('manager'), availability: 'drain' })
+  const workers = cluster.nodes(3)
+  const web = cluster.service('web', { restart: { delayMs: 5_000, attemptsMax: 2 } })
+  cluster.settle()
+  t.same([die(cluster, web), die(cluster, web)], [0, 30_000])
+  cluster.observe(cluster.inSlot(web, 1)[0] as Task, 'failed', restartedMessage)
+  cluster.nodeState(workers[0] as string, 'ready')
+  t.equal(die(cluster, web), 60_000, 'the delay keeps growing after a node has returned')
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '3 nodes died while they ran it')
+})
+
+for (const [what, replicas, uptimeMs] of [
+  ['has a replica that keeps running', 5, 0],
+  ['had run for 15 s', 1, 15_000],
+] as const) {
+  t.test(`a task that ${what} moves at once when two nodes die in a row, but waits after the third`, async (t) => {
+    const cluster = new BenchCluster()
+    cluster.nodes(7)
+    const web = cluster.service('web', { replicas })
+    cluster.settle()
+    cluster.nowMs += uptimeMs
+    t.same([die(cluster, web), die(cluster, web), die(cluster, web)], [0, 0, 5_000])
+    t.equal(cluster.running(web).length, replicas)
+  })
+}
+
+t.test('a harmless service moves to the last worker at once while the task that killed the others waits', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.nodes(3)
+  const web = cluster.service('web', { replicas: 6 })
+  const bad = cluster.service('bad')
+  cluster.settle()
+  for (let death = 0; death < 2; death++) {
+    cluster.nowMs += 2_000
+    cluster.nodeState(newest(cluster, bad).node as string, 'down')
+    cluster.settle()
+    t.equal(cluster.running(web).length, 6)
+  }
+  t.match(newest(cluster, bad), { desired: 'ready', startAfterMs: cluster.nowMs + 30_000 })
+})
