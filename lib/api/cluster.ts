@@ -168,9 +168,9 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     },
     networks: {
       async create(spec: NetworkSpec, o) {
-        refuseUnknown('networks.create', spec, ['name', 'labels'], shownKeys)
+        refuseUnknown('networks.create', spec, ['name', 'labels', 'engine'], shownKeys)
         const { name, labels = {} } = spec
-        return await call('networks.create', { name, labels }, o)
+        return await call('networks.create', { name, labels, ...(spec.engine !== undefined && { engine: spec.engine }) }, o)
       },
       get: (ref, o) => call('networks.get', { ref }, o),
       list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),

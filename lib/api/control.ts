@@ -69,7 +69,10 @@ export interface ControlVerbs {
   'configs.list': [{ readonly filter: Filter }, List<Config>]
   'configs.update': [{ readonly ref: string; readonly labels: Readonly<Record<string, string | null>> }, Config]
   'configs.remove': [{ readonly ref: string }, null]
-  'networks.create': [{ readonly name: string; readonly labels: Readonly<Record<string, string>> }, Network]
+  'networks.create': [
+    { readonly name: string; readonly labels: Readonly<Record<string, string>>; readonly engine?: unknown },
+    Network,
+  ]
   'networks.get': [{ readonly ref: string }, Network]
   'networks.list': [{ readonly filter: Filter }, List<Network>]
   'networks.remove': [{ readonly ref: string }, null]
@@ -235,7 +238,7 @@ const verbSchemas = {
   'configs.list': v.strictObject({ filter }),
   'configs.update': v.strictObject({ ref, labels: labelChanges }),
   'configs.remove': byRef,
-  'networks.create': v.strictObject({ name: v.string(), labels }),
+  'networks.create': v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()) }),
   'networks.get': byRef,
   'networks.list': v.strictObject({ filter }),
   'networks.remove': byRef,

@@ -3,7 +3,9 @@
  * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
+
 import type { LogOptions } from '../drivers/driver.js'
+import type { EngineNetwork } from '../model/network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
@@ -384,10 +386,13 @@ export interface Configs {
 export interface Network extends Meta {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  readonly engine?: EngineNetwork
 }
 
 export interface NetworkSpec {
   readonly name: string
+  /** Applies to containers only. */
+  readonly engine?: EngineNetwork
   readonly labels?: Readonly<Record<string, string>>
 }
 

@@ -84,7 +84,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: spec.task,
+      spec: withEngineNetworks(view, spec.task),
     }
   }
 
@@ -137,4 +137,14 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
 
 function isStopDesired({ desired }: Task): boolean {
   return desired === 'shutdown' || desired === 'remove'
+}
+
+/** Workers have no network records, so a container's assignment carries the engine settings of its networks. */
+function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTask['spec'] {
+  if (task.image === undefined) return task
+  const networks = task.networks.map((ref) => {
+    const engine = view.network(ref.id)?.engine
+    return engine === undefined ? ref : { ...ref, engine }
+  })
+  return { ...task, networks }
 }

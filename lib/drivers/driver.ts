@@ -1,8 +1,15 @@
+import type { Logger } from '../base/logger.js'
+import type { HealthCheck } from '../model/health.js'
+import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
   readonly name: string
+  /** Called once, before `recover` and `prepare`. */
+  attach?(host: DriverHost): void
+  /** The driver's present condition, which becomes part of the node's description. */
+  status?(): DriverStatus
   /** What this driver can offer on this machine. */
   describe(): Promise<DriverDescription>
   /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`. */
@@ -18,6 +25,17 @@ export interface RuntimeDriver {
   close?(): Promise<void>
 }
 
+/** The peer that a driver works for. */
+export interface DriverHost {
+  /** The node's id. */
+  readonly node: string
+  /** A path in the peer's data directory that this driver may create and use. Undefined if the peer has no directory. */
+  readonly dir: string | undefined
+  readonly logger: Logger
+  /** Reports that `status` now returns something else. */
+  statusChanged(): void
+}
+
 export interface DriverDescription {
   readonly cpus: number
   readonly memoryBytes: number
@@ -30,6 +48,8 @@ export interface DriverDescription {
 export interface Assigned {
   readonly id: string
   readonly service: string
+  /** The service's name. `service` is its id. */
+  readonly serviceName?: string
   readonly slot: string
   readonly spec: ResolvedServiceSpec['task']
   /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
@@ -49,6 +69,41 @@ export interface Unit {
   /** Removes the task's files. */
   remove(): Promise<void>
   logs(options: LogOptions): AsyncIterable<UnitLogLine>
+  /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
+  exec?(command: readonly string[], options: ExecOptions): Promise<number>
+  /** Measures what the running task uses. */
+  stats?(signal: AbortSignal): Promise<UnitStats>
+  /** The health check that the task's image declares. The agent runs it. */
+  readonly imageHealth?: HealthCheck | undefined
+}
+
+export interface TerminalSize {
+  readonly columns: number
+  readonly rows: number
+}
+
+export interface ExecOptions {
+  readonly signal: AbortSignal
+  /** Receives the output. If it returns a promise, the driver waits for it before reading more. */
+  readonly onOutput?: (stream: 'stdout' | 'stderr', data: Uint8Array) => unknown
+  /** Bytes for standard input, and new sizes of the terminal. Default: no input. */
+  readonly input?: AsyncIterable<Uint8Array | TerminalSize> | undefined
+  /** Runs the command on a terminal of this size. All output then counts as stdout. */
+  readonly terminal?: TerminalSize | undefined
+}
+
+export interface UnitStats {
+  /** Processor use over about a second; 1 is one core. */
+  readonly cpus: number
+  /** Without file cache that the kernel can reclaim. */
+  readonly memoryBytes: number
+  readonly memoryLimitBytes: number
+  readonly pids: number
+  /** Network and disk traffic since the task started. */
+  readonly receivedBytes: number
+  readonly sentBytes: number
+  readonly readBytes: number
+  readonly writtenBytes: number
 }
 
 /** The log of a task that an earlier agent ran. */

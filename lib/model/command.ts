@@ -1,5 +1,6 @@
 import type { Access, NodeCertificate } from './access.js'
 import type { ClusterSettings } from './cluster.js'
+import type { EngineNetwork } from './network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from './node.js'
 import type { ServiceSpec } from './service.js'
 import type { DesiredState, TaskState } from './task.js'
@@ -149,6 +150,7 @@ export type Op =
   | { readonly op: 'config.remove'; readonly id: string }
   | {
       readonly op: 'network.create'
+      readonly engine?: EngineNetwork
       readonly id: string
       readonly name: string
       readonly labels: Readonly<Record<string, string>>

@@ -36,4 +36,6 @@ export interface ContainerSettings {
   readonly logging?: { readonly driver?: string; readonly options?: Readonly<Record<string, string>> }
   /** Additional names of the service, keyed by network name. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /** `host`: the container uses the node's network interfaces. `none`: it has only loopback. Default: it joins `task.networks`. */
+  readonly networkMode?: 'host' | 'none'
 }

@@ -84,7 +84,10 @@ export function refuseAbove(
   nodes: Iterable<Node>,
   ops: readonly Op[],
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
-  const needed = ops.reduce((level, op) => Math.max(level, levelNeeded[op.op] ?? 1, 'spec' in op ? levelOfSpec(op.spec) : 1), 1)
+  const needed = ops.reduce(
+    (level, op) => Math.max(level, levelNeeded[op.op] ?? 1, 'engine' in op ? 3 : 1, 'spec' in op ? levelOfSpec(op.spec) : 1),
+    1,
+  )
   if (needed <= levelOf(cluster)) return undefined
   const finding = findLevel(cluster, nodes)
   const because = finding.type === 'stay' ? finding.because : []

@@ -57,13 +57,13 @@ function sameOr<Item>(
 }
 
 function secretMeaning(use: string | SecretUse): string {
-  const { secret, target = secret } = typeof use === 'string' ? { secret: use } : use
-  return JSON.stringify([secret, target])
+  const { secret, target = secret, uid, gid, mode }: SecretUse = typeof use === 'string' ? { secret: use } : use
+  return JSON.stringify([secret, target, uid, gid, mode])
 }
 
 function configMeaning(use: string | ConfigUse): string {
-  const { config, target = config } = typeof use === 'string' ? { config: use } : use
-  return JSON.stringify([config, target.replace(/^\//, '')])
+  const { config, target = config, uid, gid, mode }: ConfigUse = typeof use === 'string' ? { config: use } : use
+  return JSON.stringify([config, target.replace(/^\//, ''), uid, gid, mode])
 }
 
 function constraintMeaning(text: string): string {

@@ -21,6 +21,15 @@ export type NodeState = (typeof nodeStates)[number]
 /** The message of a node that is down because its peer shut down gracefully. */
 export const stoppedNodeMessage = 'stopped'
 
+/** The condition of one runtime driver on a node. */
+export interface DriverStatus {
+  /** What runs the tasks, such as `Docker 27.3.1, API 1.47`. */
+  readonly runtime?: string
+  /** Why the driver can take no new task now. */
+  readonly trouble?: string
+  readonly allowsPrivileged?: boolean
+}
+
 /** The description that a peer sends when it registers. */
 export interface NodeDescription {
   readonly hostname: string

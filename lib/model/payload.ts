@@ -13,10 +13,17 @@ export const payloadBytesMax: Readonly<Record<PayloadKind, number>> = { secret: 
 /** Fields shared by secrets and configs. A payload's value is immutable. */
 export type PayloadHead = NamedHead
 
+/** The owner and permissions of a payload's file in a container. Default: 0, 0 and 0o444, as in Swarm. */
+export interface FileAccess {
+  readonly uid?: number
+  readonly gid?: number
+  readonly mode?: number
+}
+
 /** A stored spec refers to a payload by id, so that a later payload with the same name never replaces it. */
-export interface PayloadRef {
+export interface PayloadRef extends FileAccess {
   readonly id: string
-  /** Where a task finds the payload: a secret's file name, or a config's path without the leading slash. */
+  /** Where a task finds the payload: a secret's file name (in a container, any path), or a config's path without the leading slash. */
   readonly target: string
 }
 

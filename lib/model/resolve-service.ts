@@ -1,8 +1,9 @@
 /** Validates a user's service spec and fills in its defaults. */
 
 import { parseConstraints, parseSpread } from './constraints.js'
+import { checkContainerTask, containerSchema, fileAccessEntries, imageSchema, pidsSchema } from './container-schema.js'
 import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.js'
-import { type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
+import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
 import { cpuNanosOf } from './resources.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import {
@@ -63,14 +64,15 @@ const signalForm = new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`)
 export const labelsSchema = textMap(labelKeyForm, labelKeyWords, labelValueForm, labelValueWords)
 export const nameSchema = text(nameForm, nameWords)
 
-const amounts = (memoryMinBytes: number) =>
-  object({
-    cpus: optional(number(0.001, 65_536, 'CPUs, 1 is one core')),
-    memoryBytes: optional(wholeNumber(memoryMinBytes, Number.MAX_SAFE_INTEGER, 'bytes')),
-  })
+const amounts = (memoryMinBytes: number) => ({
+  cpus: optional(number(0.001, 65_536, 'CPUs, 1 is one core')),
+  memoryBytes: optional(wholeNumber(memoryMinBytes, Number.MAX_SAFE_INTEGER, 'bytes')),
+})
 
 const taskSchema = object({
   driver: optional(nameSchema),
+  image: optional(imageSchema),
+  container: optional(containerSchema),
   command: optional(listOf(text(noNul, 'text without NUL'), 1024, 'command words')),
   env: optional(textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')),
   workingDir: optional(text(/^(?:\/|[A-Za-z]:[\\/])[^\0]*$/, 'an absolute path')),
@@ -81,20 +83,28 @@ const taskSchema = object({
   ),
   secrets: optional(
     listOf(
-      textOr(payloadNameSchema, object({ secret: payloadNameSchema, target: optional(text(fileForm, fileWords)) })),
+      textOr(payloadNameSchema, object({ secret: payloadNameSchema, target: optional(anything()), ...fileAccessEntries })),
       payloadUsesMax,
       'secrets, each a name or { secret, target }',
     ),
   ),
   configs: optional(
     listOf(
-      textOr(payloadNameSchema, object({ config: payloadNameSchema, target: optional(text(pathForm, pathWords)) })),
+      textOr(
+        payloadNameSchema,
+        object({ config: payloadNameSchema, target: optional(text(pathForm, pathWords)), ...fileAccessEntries }),
+      ),
       payloadUsesMax,
       'configs, each a name or { config, target }',
     ),
   ),
   networks: optional(networkNamesSchema),
-  resources: optional(object({ reserve: optional(amounts(0)), limit: optional(amounts(memoryLimitMinBytes)) })),
+  resources: optional(
+    object({
+      reserve: optional(object(amounts(0))),
+      limit: optional(object({ ...amounts(memoryLimitMinBytes), pids: optional(pidsSchema) })),
+    }),
+  ),
   options: optional(anything()),
 })
 
@@ -156,7 +166,19 @@ function checkSpec(value: unknown): ServiceSpec {
   const plain = plainData(value, '')
   check(specSchema, plain, '')
   // Checked key by key above; the cast only drops valibot's "or undefined", which plainData has removed.
-  return plain as ServiceSpec
+  const spec = plain as ServiceSpec
+  checkSecretTargets(spec)
+  checkContainerTask(spec.task)
+  return spec
+}
+
+/** Only a container has a file system of its own, in which a secret may lie at any path. */
+function checkSecretTargets({ task }: ServiceSpec): void {
+  for (const [index, use] of (task.secrets ?? []).entries()) {
+    if (typeof use === 'string' || use.target === undefined) continue
+    const schema = task.image === undefined ? text(fileForm, fileWords) : text(pathForm, pathWords)
+    check(schema, use.target, `task.secrets[${index}].target`)
+  }
 }
 
 /** Names of services. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -175,7 +197,9 @@ function fillDefaults(
     name,
     labels,
     task: {
-      driver: task.driver ?? 'process',
+      driver: task.driver ?? (task.image === undefined ? 'process' : 'docker'),
+      ...(task.image !== undefined && { image: task.image }),
+      ...(task.container && { container: task.container }),
       command: task.command ?? [],
       env: task.env ?? {},
       workingDir: task.workingDir,
@@ -183,7 +207,11 @@ function fillDefaults(
       stopGraceMs: task.stopGraceMs ?? 10_000,
       selfFenceAfterMs: task.selfFenceAfterMs,
       reserve: { cpuNanos: cpuNanosOf(reserve.cpus ?? 0), memoryBytes: reserve.memoryBytes ?? 0 },
-      limit: { cpuNanos: limit.cpus === undefined ? undefined : cpuNanosOf(limit.cpus), memoryBytes: limit.memoryBytes },
+      limit: {
+        cpuNanos: limit.cpus === undefined ? undefined : cpuNanosOf(limit.cpus),
+        memoryBytes: limit.memoryBytes,
+        ...(limit.pids !== undefined && { pids: limit.pids }),
+      },
       options: task.options,
       secrets: payloadRefs('secret', secrets, idOf),
       configs: payloadRefs('config', configs, idOf),
@@ -206,19 +234,25 @@ function fillDefaults(
 
 function payloadRefs(
   kind: PayloadKind,
-  uses: readonly { readonly name: string; readonly target?: string }[],
+  uses: readonly (FileAccess & { readonly name: string; readonly target?: string })[],
   idOf: IdFinder,
 ): readonly PayloadRef[] {
   const taken = new Set<string>()
-  return uses.map(({ name, target: given = name }, index) => {
-    const target = given.replace(/^\//, '')
+  return uses.map(({ name, target: given = name, uid, gid, mode }, index) => {
+    const target = given.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
     const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
     if (inTheWay !== undefined) {
       const words = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
       throw invalid(`task.${kind}s[${index}]`, words, target)
     }
     taken.add(target)
-    return { id: idOf(kind, name), target }
+    return {
+      id: idOf(kind, name),
+      target,
+      ...(uid !== undefined && { uid }),
+      ...(gid !== undefined && { gid }),
+      ...(mode !== undefined && { mode }),
+    }
   })
 }
 

@@ -4,11 +4,11 @@ import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
 import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
-import type { PayloadRef } from './payload.js'
+import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port } from './port.js'
 
 export interface TaskTemplate {
-  /** Runtime driver by name. Default 'process'. */
+  /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
   readonly driver?: string
   /** The container image, as `docker pull` takes it. */
   readonly image?: string
@@ -38,20 +38,20 @@ export interface TaskTemplate {
   readonly networks?: readonly string[]
   readonly resources?: {
     readonly reserve?: { readonly cpus?: number; readonly memoryBytes?: number }
-    readonly limit?: { readonly cpus?: number; readonly memoryBytes?: number }
+    readonly limit?: { readonly cpus?: number; readonly memoryBytes?: number; readonly pids?: number }
   }
   /** Driver-specific; passed through. */
   readonly options?: unknown
 }
 
-export interface SecretUse {
+export interface SecretUse extends FileAccess {
   /** The secret's name. */
   readonly secret: string
-  /** The file name or map key under which a task finds the secret. Default: the secret's name. */
+  /** The file name or map key under which a task finds the secret; in a container also a path. Default: the secret's name. */
   readonly target?: string
 }
 
-export interface ConfigUse {
+export interface ConfigUse extends FileAccess {
   /** The config's name. */
   readonly config: string
   /** The file path or map key under which a task finds the config. A leading slash is dropped. Default: the config's name. */
@@ -105,7 +105,7 @@ export interface ResolvedServiceSpec {
     readonly stopGraceMs: number
     readonly selfFenceAfterMs: number | undefined
     readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number }
-    readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined }
+    readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
     readonly options: unknown
     readonly secrets: readonly PayloadRef[]
     readonly configs: readonly PayloadRef[]

@@ -135,6 +135,10 @@ export function text(form: RegExp, words: string) {
   return v.pipe(v.string(words), v.regex(form, words))
 }
 
+export function flag() {
+  return v.boolean('true or false')
+}
+
 export function wholeNumber(min: number, max: number, unit: string) {
   const words = `a whole number from ${min} to ${max} (${unit})`
   return v.pipe(v.number(words), v.safeInteger(words), v.minValue(min, words), v.maxValue(max, words))

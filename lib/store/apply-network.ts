@@ -8,7 +8,7 @@ import { missing, refuseUsed } from './users.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
-export function createNetwork(draft: Draft, { id, name, labels }: OpOf<'network.create'>): void {
+export function createNetwork(draft: Draft, { id, name, labels, engine }: OpOf<'network.create'>): void {
   const { tables } = draft
   if (tables.network(id) !== undefined)
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
@@ -25,6 +25,7 @@ export function createNetwork(draft: Draft, { id, name, labels }: OpOf<'network.
     id,
     name,
     labels: mergeLabels({}, labels),
+    ...(engine && { engine }),
     createdAtMs: draft.atMs,
     updatedAtMs: draft.atMs,
     version: draft.version,

@@ -149,7 +149,7 @@ const opReader = tagged('op', {
   'config.create': object({ id: string, name: string, labels: record(string), data: bytes }),
   'config.update': object({ id: string, labels: record(labelChange) }),
   'config.remove': object({ id: string }),
-  'network.create': object({ id: string, name: string, labels: record(string) }),
+  'network.create': object({ id: string, name: string, labels: record(string), engine: optional(record(anything)) }),
   'network.remove': object({ id: string }),
   'kv.put': object({ key: string, value: bytes, ifVersion: optional(absentOrVersion) }),
   'kv.delete': object({ key: string }),

@@ -214,7 +214,7 @@ const configForm = fields<Config>({
   version: count,
 })
 
-const networkForm = fields<Network>({
+const networkForm = openFields<Network>({
   id: text,
   name: text,
   labels,

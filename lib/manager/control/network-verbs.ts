@@ -3,7 +3,7 @@
 import type { ControlVerbs } from '../../api/control.js'
 import type { Network } from '../../api/types.js'
 import { checkLabels } from '../../model/check-node.js'
-import { checkNetworkName } from '../../model/network.js'
+import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
 import { resolveNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
@@ -20,11 +20,14 @@ type NetworkVerb = Extract<keyof ControlVerbs, `networks.${string}`>
 export function networkVerbs({ view, submit, once }: NetworkVerbsWorld): Handlers<NetworkVerb> {
   const shown = (ref: string): Network => presentNetwork(view(), resolveNetwork(view(), ref))
   return {
-    'networks.create': async ({ name, labels }, head) => {
+    'networks.create': async ({ name, labels, engine }, head) => {
       const id = idFrom(head.requestId)
       checkNetworkName(name)
       checkLabels(labels)
-      await submit([{ op: 'network.create', id, name, labels }], head)
+      await submit(
+        [{ op: 'network.create', id, name, labels, ...(engine !== undefined && { engine: checkEngineNetwork(engine) }) }],
+        head,
+      )
       return shown(id)
     },
     'networks.get': async ({ ref }) => shown(ref),

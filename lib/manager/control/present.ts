@@ -109,13 +109,17 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
 }
 
 /** The default network has no timestamps and uses the cluster's founding time. */
-export function presentNetwork(view: View, { id, name, labels, version, createdAtMs, updatedAtMs }: NetworkRecord): Network {
+export function presentNetwork(
+  view: View,
+  { id, name, labels, version, createdAtMs, updatedAtMs, engine }: NetworkRecord,
+): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0
   return {
     id,
     name,
     labels,
     version,
+    ...(engine && { engine }),
     createdAt: new Date(createdAtMs || foundedMs),
     updatedAt: new Date(updatedAtMs || foundedMs),
   }
