@@ -1,6 +1,6 @@
 /**
- * skein/raft: consensus on its own. `Raft` with a `StateMachine` and a `RaftTransport` is all most users need; `RaftRunner` is
- * the same of bytes, for machines with a disk of their own; `RawNode` is the pure core for simulations and other runners;
+ * skein/raft: standalone consensus. Most users need only `Raft` with a `StateMachine` and a `RaftTransport`. `RaftRunner` is the
+ * byte-level API, for state machines with their own storage. `RawNode` is the pure core, for simulations and other runners.
  * `RaftDisk` is the durable log.
  *
  * May import: base, wire, raft/core, raft/wal, raft/runner, raft/autopilot. Must never know: services, tasks, links.

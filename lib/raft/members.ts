@@ -1,15 +1,15 @@
-/** Pure: which single change of members an operator's wish is, and when it must be refused. */
+/** Turns an operator's membership request into a single configuration change, or refuses it. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { ConfChangeSingle, ConfState, ProgressStatus, RaftId } from './core/index.js'
 
 export type MemberAct = 'addVoter' | 'addLearner' | 'promote' | 'demote' | 'remove'
 
 export interface MembersView {
-  /** Who is asked: it leads. */
+  /** The leader that handles the request. */
   readonly self: RaftId
   readonly conf: ConfState
   readonly progress: ReadonlyMap<RaftId, Pick<ProgressStatus, 'state'>>
-  /** Voters of `voters` that answered lately. */
+  /** Counts how many of `voters` have responded recently. */
   reachable(voters: readonly RaftId[]): number
 }
 
@@ -18,8 +18,9 @@ export function isRaftId(id: unknown): id is RaftId {
 }
 
 /**
- * The change to propose; undefined when the members are as wished already.
- * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE (a change is under way, or the quorum would be lost), ERR_SKEIN_NOT_FOUND (no such member)
+ * The change to propose; undefined if the membership is already as requested.
+ * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE (a change is under way, or the quorum would be lost), ERR_SKEIN_NOT_FOUND (no such
+ * member)
  * @see Ongaro 2014 §4.2: a newcomer that must catch up is a learner first
  */
 export function planMember(act: MemberAct, id: RaftId, view: MembersView): ConfChangeSingle | undefined {
@@ -71,7 +72,7 @@ function refuseIfBehind(id: RaftId, { progress, reachable }: MembersView): void 
   )
 }
 
-/** The newcomer answers nobody yet, and may never: one voter alone would wait for it for good. */
+/** The new voter may never respond. If the quorum depended on it, the group could block forever. */
 function refuseLargerQuorum(id: RaftId, { conf, reachable }: MembersView): void {
   const [answering, wanted] = [reachable(conf.voters), conf.voters.length + 1]
   if (answering * 2 > wanted) return
@@ -92,7 +93,10 @@ function refuseLostQuorum(act: MemberAct, id: RaftId, { self, conf, reachable }:
   )
 }
 
-/** A leader that is stopped right after may not have told the others that it left: they elect the next one as if it were still there. */
+/**
+ * A leader that removes itself may stop before the others learn of the commit. They must then be able to elect a leader under the
+ * old configuration.
+ */
 function refuseSilentLeave(id: RaftId, answering: number, voters: number): void {
   if (answering * 2 > voters) return
   const why = `it leads, and the ${answering} other voters that answer could not elect another leader if they never heard of this; transferLeadership() first, then ask that one`

@@ -26,9 +26,12 @@ type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' 
 
 export interface RaftPeerOptions<C, R> extends Inherited {
   readonly stateMachine: StateMachine<C, R>
-  /** Raft ids of the first voters, this one among them; the same list for each of them, ignored once there is a log. Others wait to be added. */
+  /**
+   * Raft ids of the initial voters, including this peer. Give each of them the same list. Ignored once a log exists. A peer
+   * without this option waits to be added.
+   */
   readonly bootstrap?: readonly RaftId[] | undefined
-  /** Keeps the wanted number of voters alive by itself, while this peer leads. Default: off. Give every peer the same. */
+  /** Maintains the desired number of live voters while this peer leads. Use the same value on every peer. Default: off. */
   readonly autopilot?: AutopilotOptions | undefined
   /** Default: the process's clock. */
   readonly clock?: Clock | undefined
@@ -45,9 +48,12 @@ export type ApplyOptions = ProposeOptions
 
 export interface ReadOptions extends WaitOptions {
   /**
-   * `linearizable` (default): reflects every write acknowledged before the call. `lease`: the same without asking anybody on a leader
-   * that a quorum has promised not to replace (option `leaseReads`); it trusts that no clock goes a tenth faster than another, and
-   * that no machine's clocks all stand still while it sleeps. `stale`: what this peer has, at once.
+   * `linearizable` (default) reflects every write acknowledged before the call.
+   *
+   * `lease` gives the same guarantee without a heartbeat round on a leader that holds a lease (option `leaseReads`). It assumes
+   * that clock rates differ by at most 10%, and that at least one clock keeps running while a machine sleeps.
+   *
+   * `stale` reads this peer's current state immediately.
    */
   readonly consistency?: 'linearizable' | 'lease' | 'stale'
 }
@@ -55,20 +61,19 @@ export interface ReadOptions extends WaitOptions {
 /**
  * A replicated state machine: one peer of a raft group, with the caller's commands, machine and transport.
  *
- * Resolved means done: an `apply` is on the disks of a majority and applied here. Everything that only the leader may do
- * rejects elsewhere with ERR_SKEIN_NOT_LEADER, whose `detail.leader` is the raft id to ask, in digits.
+ * When `apply` resolves, the command is durable on a majority and applied here. On other peers, leader-only methods reject with
+ * ERR_SKEIN_NOT_LEADER. Its `detail.leader` is the leader's raft id as a decimal string.
  * @see Ongaro 2014 §4 (members), §6 (clients)
  */
 export class Raft<C, R> implements AsyncDisposable {
   readonly #runner: RaftRunner
   readonly #machine: StateMachine<C, R>
   readonly #clock: Clock
-  /** A peer not heard of for this long counts as unreachable. */
+  /** The election timeout. A peer that is silent for this long counts as unreachable. */
   readonly #electionMs: number
-  /** When each peer was last heard; milliseconds of this process. */
   readonly #autopilot: Autopilot | undefined
   #members: ReadonlySet<RaftId>
-  /** Members that left, ever: kept in snapshots. */
+  /** Every id ever removed from the group. Stored in snapshots. */
   readonly #gone: Set<RaftId>
 
   private constructor(runner: RaftRunner, machine: TypedMachine<C, R>, options: RaftPeerOptions<C, R>, clock: Clock) {
@@ -90,7 +95,7 @@ export class Raft<C, R> implements AsyncDisposable {
     const { id, stateMachine, bootstrap, autopilot, clock = processClock, random = processRandom } = options
     if (!isRaftId(id)) throw invalid('id', id, 'a whole number from 1 to 281474976710655')
     refuseUnlessMachine(stateMachine)
-    if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // refused before anything is opened
+    if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
     const machine = new TypedMachine(stateMachine)
     const runner = await RaftRunner.open({
       ...options,
@@ -111,13 +116,13 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.ended
   }
 
-  /** Begins to take part. After a restart the machine is up to date once `barrier` resolves. */
+  /** Starts participating in the group. After a restart the machine is up to date once `barrier` resolves. */
   start(): void {
     this.#runner.start()
     this.#autopilot?.start()
   }
 
-  /** Finishes the write under way and closes the log; waiters hear that their outcome is unknown. Any number of times. */
+  /** Finishes the current write and closes the log. Pending proposals reject with an unknown outcome. Idempotent. */
   async stop(): Promise<void> {
     await Promise.all([this.#autopilot?.stop(), this.#runner.stop()])
   }
@@ -158,10 +163,10 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Looks at the machine; any peer may be asked.
+   * Reads from the state machine. Works on any peer.
    * @param look Called once, synchronously, when the machine may be read.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED,
-   *   ERR_SKEIN_STORAGE, or what `look` throws
+   * ERR_SKEIN_STORAGE, or what `look` throws
    * @see Ongaro 2014 §6.4, §6.4.1
    */
   async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
@@ -188,16 +193,16 @@ export class Raft<C, R> implements AsyncDisposable {
   async verifyLeader(o?: WaitOptions): Promise<void> {
     const term = this.#leadingTerm()
     await this.#runner.read(o)
-    // A term has one leader, and who lost a term never leads in it again.
+    // A leader that steps down never leads again in that term, so an unchanged term proves continuous leadership.
     if (this.#leadingTerm() !== term) throw notLeader(this.#runner.status())
   }
 
   /**
-   * Adds a voter; resolves with the configuration in force. A newcomer without the log counts for the quorum at once:
-   * `addLearner` and later `promote` cost nobody anything. A learner is promoted.
-   * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE (another change is under way, the learner has not caught up, or the voters that answer would be no majority with it),
-   *   ERR_SKEIN_REMOVED (it was a member before: one that comes back may have forgotten its votes), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, and
-   *   those of `apply`
+   * Adds a voter, or promotes a learner, and resolves with the new configuration. A new voter counts towards the quorum before it
+   * has the log, so prefer `addLearner` followed by `promote`.
+   * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE (another change is in progress, the learner has not caught up, or the reachable
+   * voters would lose their majority), ERR_SKEIN_REMOVED (the id is a former member, which may have forgotten its votes),
+   * ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, and those of `apply`
    */
   addVoter(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('addVoter', id, o)
@@ -208,24 +213,34 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#change('addLearner', id, o)
   }
 
-  /** Gives a learner its vote, if it answers and has caught up. @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND */
+  /**
+   * Makes a learner a voter, if it is reachable and has caught up.
+   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND
+   */
   promote(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('promote', id, o)
   }
 
-  /** Takes a voter's vote, if a majority of the others answers. @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND */
+  /**
+   * Makes a voter a learner, if a majority of the other voters is reachable.
+   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND
+   */
   demote(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('demote', id, o)
   }
 
-  /** Removes a member for good, if a majority of the others answers. @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND */
+  /**
+   * Removes a member permanently, if a majority of the other voters is reachable.
+   * @throws {SkeinError} those of `addVoter`, ERR_SKEIN_NOT_FOUND
+   */
   remove(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('remove', id, o)
   }
 
   /**
-   * Hands leadership to `to`, default the voter that has most of the log; resolves once it is known to lead.
-   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, ERR_SKEIN_PRECONDITION (no such voter), ERR_SKEIN_TIMEOUT (after two election timeouts)
+   * Transfers leadership to `to`, by default the most up-to-date voter. Resolves once that voter is known to lead.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, ERR_SKEIN_PRECONDITION (no such voter), ERR_SKEIN_TIMEOUT (after two election
+   * timeouts)
    * @see Ongaro 2014 §3.10
    */
   async transferLeadership(to?: RaftId): Promise<void> {
@@ -234,8 +249,9 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Takes a snapshot of what is applied here; resolves with its index once it is durable and the log before it may go.
-   * @throws {SkeinError} ERR_SKEIN_PRECONDITION (nothing is applied yet), ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED, or what the machine throws
+   * Snapshots the applied state. Resolves with the snapshot's index once it is durable and the log can be compacted.
+   * @throws {SkeinError} ERR_SKEIN_PRECONDITION (nothing is applied yet), ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED, or what the
+   * machine throws
    */
   snapshot(): Promise<number> {
     return this.#runner.snapshot()
@@ -249,14 +265,16 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.metrics()
   }
 
-  /** News of leadership and members, in order; returns how to stop listening. A listener that throws stops this peer. */
+  /**
+   * Reports leadership and membership events in order. Returns an unsubscribe function. A listener that throws stops this peer.
+   */
   observe(listener: (event: RaftEvent) => void): () => void {
     return this.#runner.observe(listener)
   }
 
   async #change(act: MemberAct, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
     if (!isRaftId(id)) throw invalid('id', id, 'a raft id from 1 to 2^48 - 1')
-    // A majority answers, and what this peer knows of the members, and of those that were, is what is in force.
+    // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
     await this.verifyLeader(o)
     if (act.startsWith('add') && this.#gone.has(id)) throw removed(id)
     const { conf, progress } = this.#runner.status()
@@ -320,7 +338,7 @@ function removed(id: RaftId): SkeinError<'ERR_SKEIN_REMOVED'> {
   return new SkeinError('ERR_SKEIN_REMOVED', words, { node: String(id) })
 }
 
-/** Checked here: what the runner is given is always the same wrapper. */
+/** The runner only sees the TypedMachine wrapper, so the user's machine is validated here. */
 function refuseUnlessMachine(machine: unknown): void {
   const { codec, apply, snapshot, restore } = fieldsOf(machine)
   const { encode, decode } = fieldsOf(codec)

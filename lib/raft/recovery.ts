@@ -1,4 +1,4 @@
-/** The majority of a group is lost for ever: the log of one member that is left is rewritten so that it goes on alone. Offline. */
+/** Offline recovery from the permanent loss of a majority. Rewrites one surviving member's log so that it can continue alone. */
 import { join } from 'node:path'
 import { SkeinError } from '../base/errors.js'
 import {
@@ -15,7 +15,7 @@ import { changeConf, EMPTY_CONF } from './core/membership.js'
 import { inspectLog, type LogItem, type LogReport, listLog, RaftDisk } from './wal/index.js'
 
 export interface RecoveryOptions {
-  /** What is appended behind the change of members, as this peer's state machine reads it. Default: nothing. */
+  /** Encoded state machine commands to append after the membership changes. Default: none. */
   readonly commands?: readonly Uint8Array[]
 }
 
@@ -23,24 +23,24 @@ export interface RecoveryOptions {
 export interface RecoveryPlan {
   readonly dir: string
   readonly clusterId: string
-  /** The member that goes on. */
+  /** The surviving member. */
   readonly id: RaftId
-  /** Who were members by the last entry of this log. */
+  /** The configuration as of the last entry of this log. */
   readonly members: ConfState
-  /** Members that are taken out. None of them may ever take part again: with a majority of their own they would be another group. */
+  /** The members to remove. They must never run again, because a majority of them would form a second group. */
   readonly removed: readonly RaftId[]
   /** The last entry this log knows to be committed. */
   readonly commitIndex: number
-  /** The last entry of this log. What lies between becomes committed, whether or not a majority ever had it. */
+  /** The last entry of this log. All entries up to it become committed, whether or not a majority ever stored them. */
   readonly lastIndex: number
   /** The term that begins with the recovery. */
   readonly term: number
-  /** What is appended, in that term. */
+  /** The entries that the recovery appends in `term`. */
   readonly entries: readonly Entry[]
 }
 
 /**
- * Says what `recoverRaft` would do to the log under `dir`; changes nothing.
+ * Reports what `recoverRaft` would do to the log under `dir`, without changing anything.
  * @throws {SkeinError} as `recoverRaft`
  */
 export async function planRecovery(dir: string, { commands = [] }: RecoveryOptions = {}): Promise<RecoveryPlan> {
@@ -52,7 +52,7 @@ export async function planRecovery(dir: string, { commands = [] }: RecoveryOptio
   const items = await listLog(dir)
   const { hardState, lastIndex } = report
   const members = confAt(lastIndex, items, report.snapshot?.index ?? 0)
-  // A change that is not known to be committed may never have counted: by then this member may wait for those that it removed.
+  // An uncommitted change may never have taken effect, so this member may still depend on the members that the change removes.
   const known = confAt(hardState.commit, items, report.snapshot?.index ?? 0)
   const changes = changesToStayAlone(id, members)
   if (changes === undefined) throw nothingToRecover(dir, `raft id ${id} is no member of its group any more: it was removed`)
@@ -75,18 +75,21 @@ export async function planRecovery(dir: string, { commands = [] }: RecoveryOptio
 }
 
 /**
- * Makes the peer whose log lies under `dir` the only member of its group, in one durable write. Only for a majority that is lost
- * for ever: the others must never be started again, and what they alone had acknowledged is gone. Choose the log whose last entry
- * has the highest term, among equals the highest index; nothing of it is dropped. A second call refuses, as there is nothing left to do.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION (nothing to recover), ERR_SKEIN_CORRUPT (file, offset, remedy), ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_STORAGE
- * @see Ongaro 2014 §4.2.2 note on reconfiguring without a majority: unsafe, and sometimes all there is
+ * Makes the peer whose log is under `dir` the only member of its group, in one durable write. Use only after permanently losing a
+ * majority. The other members must never be started again, and entries that only they stored are lost.
+ *
+ * Choose the log whose last entry has the highest term, then the highest index. All of its entries are kept. A second call is
+ * refused because nothing is left to recover.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION (nothing to recover), ERR_SKEIN_CORRUPT (file, offset, remedy),
+ * ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_STORAGE
+ * @see Ongaro 2014 §4.2.2 note on reconfiguring without a majority: unsafe, but sometimes the only option
  */
 export async function recoverRaft(dir: string, options: RecoveryOptions = {}): Promise<RecoveryPlan> {
   const plan = await planRecovery(dir, options)
   const { id, clusterId, term, entries, lastIndex } = plan
   const { disk } = await RaftDisk.open({ dir, clusterId, nodeId: id })
   try {
-    // One record: whole or not at all. Its vote stands for the election that nobody else can take part in.
+    // A single record makes the recovery atomic. The self-vote replaces an election, in which no other peer could take part.
     await disk.append([{ entries, hardState: { term, vote: id, commit: lastIndex + entries.length } }])
   } finally {
     await disk.close()
@@ -101,7 +104,7 @@ function membersOf({ voters, votersOutgoing, learners, learnersNext }: ConfState
 /** The configuration once every entry of the log up to `index` is applied. */
 function confAt(index: number, items: readonly LogItem[], snapshotIndex: number): ConfState {
   let conf = EMPTY_CONF
-  // A log that began with a snapshot says in it who was a member then.
+  // If the log starts with a snapshot, start from the snapshot's configuration.
   for (const item of items) if (item.type === 'snapshot' && item.mark.index === snapshotIndex) conf = item.mark.confState
   const entries = items.flatMap((item) => (item.type === 'entry' && !item.replaced ? [item.entry] : []))
   const isApplied = (entry: Entry): boolean => entry.index > snapshotIndex && entry.index <= index
@@ -112,7 +115,7 @@ function confAt(index: number, items: readonly LogItem[], snapshotIndex: number)
   return conf
 }
 
-/** As every peer applies it: an illegal change changes nothing. */
+/** Applies a change as a running peer does, ignoring an illegal change. */
 function confAfter(conf: ConfState, entry: Entry): ConfState {
   try {
     return changeConf(conf, decodeConfChange(entry))
@@ -122,7 +125,7 @@ function confAfter(conf: ConfState, entry: Entry): ConfState {
   }
 }
 
-/** One voter at a time, each change legal after the one before; undefined for who is no member. */
+/** A legal sequence of changes that leaves `id` as the only member; undefined if `id` is not a member. */
 export function changesToStayAlone(id: RaftId, members: ConfState): readonly ConfChange[] | undefined {
   const { voters, votersOutgoing, learners, learnersNext } = members
   if (![...voters, ...votersOutgoing, ...learners].includes(id)) return undefined

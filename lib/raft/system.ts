@@ -1,10 +1,10 @@
-/** The real clock and real chance: the one place that touches them; for peers, and for whoever uses skein/raft alone and gives none. */
+/** The real clock and random source. Peers use them, and they are the defaults of skein/raft. */
 import { randomFillSync } from 'node:crypto'
 import type { Clock } from '../base/clock.js'
 import type { Random } from '../base/random.js'
 
 export const processClock: Clock = {
-  // Not of `performance`, whose module costs every process that starts a millisecond.
+  // Avoids `performance`, because loading that module adds a millisecond to every process start.
   now() {
     const [seconds, nanoseconds] = process.hrtime()
     return seconds * 1000 + nanoseconds / 1e6
@@ -20,16 +20,16 @@ export const processClock: Clock = {
   },
 }
 
-/** What chance has said and nobody has used yet: a question of its own for each number costs a hundred times as much. */
-const said = Buffer.alloc(6 * 256)
-let used = said.length
+/** A pool of random bytes. Fetching each number separately would cost a hundred times as much. */
+const pool = Buffer.alloc(6 * 256)
+let used = pool.length
 
 /** 48 random bits as a fraction, not guessable. */
 export const processRandom: Random = () => {
-  if (used === said.length) {
-    randomFillSync(said)
+  if (used === pool.length) {
+    randomFillSync(pool)
     used = 0
   }
   used += 6
-  return said.readUIntBE(used - 6, 6) / 2 ** 48
+  return pool.readUIntBE(used - 6, 6) / 2 ** 48
 }

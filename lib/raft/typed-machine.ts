@@ -1,4 +1,6 @@
-/** A state machine of commands rather than bytes, the memory that makes retries exactly-once, and that of who was a member. */
+/**
+ * Adapts a typed state machine to the runner. Also replicates results for exactly-once retries, and the ids of removed members.
+ */
 import { decode, encode } from '../wire/codec.js'
 import { anything, array, badMessage, bytes, natural, string } from '../wire/decode.js'
 import type { RaftId } from './core/index.js'
@@ -11,7 +13,7 @@ import { readTuple } from './wal/index.js'
  */
 export interface StateMachine<C, R> {
   readonly codec: { encode(command: C): Uint8Array; decode(bytes: Uint8Array): C }
-  /** Deterministic, synchronous, no clock, no chance. The result goes to who asked for it; an error thrown here stops the peer. */
+  /** Must be synchronous and deterministic. The result goes to the proposer. Throwing stops the peer. */
   apply(command: C, at: EntryPosition): R
   /** Captures the state now; the chunks (each under 64 MiB) may be read later while `apply` goes on. */
   snapshot(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
@@ -23,28 +25,28 @@ export interface StateMachine<C, R> {
 export const requestsRemembered = 10_000
 
 const valueLimitBytes = 64 * 1024 * 1024
-/** Of results in one chunk: far below what a snapshot takes as one. */
+/** Bytes of results per snapshot chunk, well below the chunk size limit. */
 const resultsChunkBytes = 8 * 1024 * 1024
 const requestsTag = 1
 const stateTag = 2
 const removedTag = 3
 const nothing = new Uint8Array(0)
 
-/** An entry of the log: who retries, and what the machine's own codec made of the command. */
+/** Encodes a log entry from the request id and the encoded command. */
 export function encodeRequest(command: Uint8Array, requestId: string | undefined): Uint8Array {
   return encode([requestId ?? null, command])
 }
 
 /**
- * What the runner feeds in place of the typed machine. A command whose request id was applied before answers with the
- * first result and changes nothing (thesis §6.3); the memory of that is part of every snapshot.
+ * Wraps the typed machine for the runner. A repeated request id returns the first result without applying the command again
+ * (thesis §6.3). Snapshots include the remembered results.
  */
 export class TypedMachine<C, R> implements RunnerStateMachine {
   readonly appliedIndex = 0
   readonly #machine: StateMachine<C, R>
   /** Results by request id, encoded: what a retry gets is the same before and after a restart. */
   readonly #results = new Map<string, Uint8Array>()
-  /** Members that have left, as of the last applied entry: whoever sees the configurations writes it, every snapshot carries it. */
+  /** Members removed as of the last applied entry. `Raft` updates the set, and snapshots include it. */
   readonly removed = new Set<RaftId>()
 
   constructor(machine: StateMachine<C, R>) {
@@ -53,7 +55,7 @@ export class TypedMachine<C, R> implements RunnerStateMachine {
 
   apply(data: Uint8Array, at: EntryPosition): R {
     const [id, command] = readTuple(decode(data, valueLimitBytes), 2, 'entry')
-    // One that is no text got into logs of earlier versions: it must not end every peer that reads it.
+    // Logs of earlier versions may hold ids that are not strings. Throwing here would stop every peer.
     const requestId = typeof id === 'string' ? id : undefined
     const before = requestId === undefined ? undefined : this.#results.get(requestId)
     if (before !== undefined) return decodeResult(before) as R
@@ -63,7 +65,7 @@ export class TypedMachine<C, R> implements RunnerStateMachine {
   }
 
   applied(): void {
-    // The machine lives in memory: there is nothing to write and nobody to tell.
+    // The machine is in memory, so there is nothing to persist.
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
@@ -139,7 +141,7 @@ function readRemoved(body: Uint8Array): readonly RaftId[] {
   return array(natural)(decode(body, valueLimitBytes), 'snapshot.removed')
 }
 
-/** What is no plain data (a cycle) is remembered as nothing: an error here would end every peer, again at each start. */
+/** A result that cannot be encoded, such as a cycle, is stored as undefined. Throwing would stop every peer at every start. */
 function encodeResult(result: unknown): Uint8Array {
   if (result === undefined) return nothing
   try {
@@ -149,7 +151,7 @@ function encodeResult(result: unknown): Uint8Array {
   }
 }
 
-/** What can be written and not read again (an invalid date) is nothing, too: it may be in logs already. */
+/** A result that cannot be decoded, such as an invalid date, becomes undefined. Existing logs may contain such results. */
 function decodeResult(result: Uint8Array): unknown {
   if (result.length === 0) return undefined
   try {

@@ -88,7 +88,7 @@ export const readsAndTransfers = [
   {
     name: 'never gives up handing over',
     file: 'raft.ts',
-    find: '      // The successor had an election timeout to take over.\n      abortTransfer(this)\n',
+    find: '      // Abort a transfer that did not complete within an election timeout.\n      abortTransfer(this)\n',
     replace: '',
     safety: false,
     section: 'thesis §3.10',

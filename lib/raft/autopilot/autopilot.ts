@@ -10,13 +10,13 @@ const debug = createDebug('skein:autopilot')
 export interface AutopilotWorld {
   readonly clock: Clock
   readonly options: ResolvedAutopilotOptions
-  /** What this peer sees while it leads; undefined while it does not. */
+  /** The leader's current view; undefined when this peer is not the leader. */
   look(): Look | undefined
   /** Proposes the change; resolves when it is in force. */
   carryOut(step: AutopilotStep): Promise<void>
 }
 
-/** Looks at the members while this peer leads and carries out one step at a time. Starts and ends nothing but changes of members. */
+/** Inspects the members while this peer leads and makes one membership change at a time. Never starts or stops processes. */
 export class Autopilot {
   readonly #world: AutopilotWorld
   readonly #health: Health
@@ -32,7 +32,7 @@ export class Autopilot {
     this.#health = new Health({ lagEntriesMax, lateMs: healthyMs })
   }
 
-  /** What it would do next and what it waits for; undefined while this peer does not lead. */
+  /** The next step and the conditions being waited for; undefined when this peer is not the leader. */
   get plan(): AutopilotPlan | undefined {
     return this.#plan
   }
@@ -41,7 +41,7 @@ export class Autopilot {
     this.#cancel ??= this.#world.clock.every(this.#lookEveryMs, () => this.#look())
   }
 
-  /** Resolves when no step is under way any more. Any number of times. */
+  /** Resolves once no step is in progress. Idempotent. */
   async stop(): Promise<void> {
     this.#cancel?.()
     await this.#work
@@ -56,7 +56,7 @@ export class Autopilot {
     debug('%o', step)
     this.#work = this.#world
       .carryOut(step)
-      // Refused, or leadership was lost: the next look plans again from what is then.
+      // The change was refused or leadership was lost. The next inspection makes a new plan.
       .catch((error: unknown) => debug('%s %d: %s', step.act, step.id, messageOf(error)))
       .finally(() => {
         this.#work = undefined

@@ -8,29 +8,29 @@ export interface Look {
   readonly conf: ConfState
   readonly commitIndex: number
   readonly progress: ReadonlyMap<RaftId, { readonly match: number }>
-  /** When this process last heard a member; undefined: not yet. */
+  /** When this process last received a message from the member; undefined if never. */
   heardAtMs(id: RaftId): number | undefined
 }
 
-/** Pure memory of a leadership: since when each member is as it is. */
+/** Tracks, for one leader term, when each member last responded and since when it has been caught up. Pure. */
 export class Health {
   readonly #lagEntriesMax: number
   readonly #lateMs: number
   #term = 0
   #lookedAtMs = Number.NEGATIVE_INFINITY
-  /** Silence before this moment is nobody's fault: this peer did not lead yet, or did not listen. */
+  /** Silence before this time does not count against a member, because this peer was stalled or not yet the leader. */
   #listeningSinceMs = 0
-  /** When each member was first seen to be one: before, nobody listened for it. */
+  /** When each member first appeared in the configuration. Earlier silence does not count against the member. */
   readonly #memberSinceMs = new Map<RaftId, number>()
   readonly #caughtUpSinceMs = new Map<RaftId, number>()
 
-  /** @param lateMs Looks further apart than this mean that this process stalled: what was sent to it lies unread in its sockets. */
+  /** @param lateMs A longer gap between calls to `look` means that this process stalled and may have unread messages. */
   constructor({ lagEntriesMax, lateMs }: { readonly lagEntriesMax: number; readonly lateMs: number }) {
     this.#lagEntriesMax = lagEntriesMax
     this.#lateMs = lateMs
   }
 
-  /** Called at every look while leading, in order. */
+  /** Call at every inspection while this peer leads, in time order. */
   look({ self, term, conf, commitIndex, progress, heardAtMs }: Look, nowMs: number): AutopilotView {
     if (term !== this.#term || nowMs - this.#lookedAtMs > this.#lateMs) {
       if (term !== this.#term) this.#caughtUpSinceMs.clear()
@@ -42,7 +42,7 @@ export class Health {
     for (const id of [...conf.voters, ...conf.learners]) {
       if (id === self) continue
       const match = progress.get(id)?.match ?? 0
-      // What never acknowledged anything is not there yet, however short the log.
+      // A member that has acknowledged nothing is not caught up, however short the log is.
       const isCaughtUp = match > 0 && match + this.#lagEntriesMax >= commitIndex
       if (!isCaughtUp) this.#caughtUpSinceMs.delete(id)
       else if (!this.#caughtUpSinceMs.has(id)) this.#caughtUpSinceMs.set(id, nowMs)

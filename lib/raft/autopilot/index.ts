@@ -1,8 +1,8 @@
 /**
- * raft/autopilot: membership that takes care of itself. A pure plan over what the leader sees, and the small runner that asks for it.
+ * raft/autopilot: automatic membership management. A pure planner over the leader's view, and a small runner for its steps.
  *
- * May import: base, raft/core. Must never know: logs, frames, how a change is proposed, who the members are beside their raft ids.
- * Source: Ongaro 2014 §4.2; dead servers and stable ones as in hashicorp's raft-autopilot.
+ * May import: base, raft/core. Must never know: logs, frames, how a change is proposed, anything about members but their ids.
+ * Source: Ongaro 2014 §4.2; dead and stable servers as in hashicorp's raft-autopilot.
  * @module
  */
 export { Autopilot, type AutopilotWorld } from './autopilot.js'

@@ -3,16 +3,16 @@ import { SkeinError } from '../../base/errors.js'
 export interface AutopilotOptions {
   /** Voters to keep, from 1 to 15. An even number survives no more failures than the odd one below it. */
   readonly voters: number
-  /** Milliseconds a learner answers and has caught up, without a break, before it may vote, up to an hour. Default 10,000. */
+  /** Milliseconds that a learner must stay responsive and caught up before promotion, up to an hour. Default 10,000. */
   readonly stableMs?: number
   /** Milliseconds of silence after which a voter counts as dead, from two election timeouts to a week. Default 60,000. */
   readonly deadMs?: number
-  /** Entries behind what is committed at which a learner still counts as caught up, up to a million. Default 1,000. */
+  /** Entries by which a learner may trail the commit index and still count as caught up, up to a million. Default 1,000. */
   readonly lagEntriesMax?: number
 }
 
 export interface ResolvedAutopilotOptions extends Required<AutopilotOptions> {
-  /** Milliseconds since it was last heard within which a member counts as healthy: an election timeout. */
+  /** A member is healthy if it sent a message within this many milliseconds. Equals one election timeout. */
   readonly healthyMs: number
 }
 

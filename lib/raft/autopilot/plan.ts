@@ -1,12 +1,12 @@
-/** Pure: the next safe step towards the wanted number of living voters, and why there is none. */
+/** Plans the next safe step towards the desired number of live voters, or explains why there is none. Pure. */
 import type { ConfState, RaftId } from '../core/index.js'
 import type { ResolvedAutopilotOptions } from './options.js'
 
-/** One member as the leader sees it; times are of the leader's own clock. */
+/** One member as the leader sees it. Times come from the leader's clock. */
 export interface MemberHealth {
-  /** When it was last heard; for one that was not heard yet, since when it could have been. */
+  /** When the member's last message arrived, or when the leader started listening for the member if that is later. */
   readonly heardAtMs: number
-  /** Since when it has lacked no more than `lagEntriesMax` of what is committed, without a break; undefined while it lacks more. */
+  /** Since when the member has stayed within `lagEntriesMax` of the commit index; undefined while it lags further. */
   readonly caughtUpSinceMs: number | undefined
 }
 
@@ -14,20 +14,20 @@ export interface AutopilotView {
   /** The leader, whose view this is. */
   readonly self: RaftId
   readonly conf: ConfState
-  /** Every member but the leader. */
+  /** Every member except the leader. */
   readonly members: ReadonlyMap<RaftId, MemberHealth>
 }
 
 export interface AutopilotStep {
-  /** `remove`: a dead voter whose place is taken. `demote`: a living one too many. */
+  /** `remove` drops a dead voter that has been replaced. `demote` turns a surplus live voter into a learner. */
   readonly act: 'promote' | 'demote' | 'remove'
   readonly id: RaftId
   readonly why: string
 }
 
-/** Something that is not as wished, and what it waits for. */
+/** A deviation from the desired state, and the reason why the autopilot cannot correct it yet. */
 export interface Waiting {
-  /** Undefined: the group as a whole. */
+  /** Undefined if the reason concerns the whole group. */
   readonly id: RaftId | undefined
   readonly why: string
 }
@@ -38,31 +38,35 @@ export interface AutopilotPlan {
 }
 
 /**
- * One step at a time, each a change of one member: promote a stable learner while too few voters live; once there are too many
- * voters, remove a dead one; with none dead, demote one too many. A dead voter without a replacement keeps its place: going from
- * three voters to two survives no more failures, and it may come back.
+ * Plans one single-member change. With too few live voters, promotes a stable learner. With too many voters, removes a dead
+ * voter, or demotes a live one if all are healthy. A dead voter stays until it is replaced: it may return, and shrinking from
+ * three voters to two tolerates no more failures.
  *
- * No step is planned after which the healthy voters would not be a majority, or a smaller margin over it than before, unless all are
- * healthy. Nobody is ever added here, so an id that was removed does not come back.
+ * Every step leaves the healthy voters with a majority. Their margin shrinks only when all voters are healthy. The plan never
+ * adds members, so a removed id cannot return.
  */
 export function planAutopilot(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions): AutopilotPlan {
   const { conf } = view
   if (conf.votersOutgoing.length > 0 || conf.learnersNext.length > 0) {
     return { step: undefined, waiting: [{ id: undefined, why: 'a change of members is under way' }] }
   }
-  const wish = wishedStep(view, nowMs, options)
-  const waiting = [...waits(view, nowMs, options, wish)]
-  if (wish === undefined || isSafe(view, nowMs, options, wish)) return { step: wish, waiting }
-  const why = `${wish.act} is not safe now: too few of the voters that would be left are healthy`
-  return { step: undefined, waiting: [...waiting, { id: wish.id, why }] }
+  const desired = desiredStep(view, nowMs, options)
+  const waiting = [...waits(view, nowMs, options, desired)]
+  if (desired === undefined || isSafe(view, nowMs, options, desired)) return { step: desired, waiting }
+  const why = `${desired.act} is not safe now: too few of the voters that would be left are healthy`
+  return { step: undefined, waiting: [...waiting, { id: desired.id, why }] }
 }
 
-function wishedStep(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions): AutopilotStep | undefined {
+function desiredStep(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions): AutopilotStep | undefined {
   const { voters, learners } = view.conf
   const dead = voters.filter((id) => isDead(view, nowMs, options, id)).sort(bySilence(view))
   const [longestDead] = dead
   if (voters.length > options.voters && longestDead !== undefined) {
-    return { act: 'remove', id: longestDead, why: `${said(silentMs(view, nowMs, longestDead))}, and there are enough voters` }
+    return {
+      act: 'remove',
+      id: longestDead,
+      why: `${describeSilence(silentMs(view, nowMs, longestDead))}, and there are enough voters`,
+    }
   }
   if (voters.length - dead.length < options.voters) {
     const [ready] = learners.filter((id) => isReady(view, nowMs, options, id)).sort(byStability(view))
@@ -79,7 +83,7 @@ function wishedStep(view: AutopilotView, nowMs: number, options: ResolvedAutopil
   return surplus === undefined ? undefined : { act: 'demote', id: surplus, why: `${options.voters} voters are enough` }
 }
 
-/** Whether the healthy voters keep a majority after the step, and one no narrower than before while anybody is not healthy. */
+/** Whether the healthy voters keep a majority after the step. Only a demotion may reduce their margin. */
 function isSafe(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions, { act, id }: AutopilotStep): boolean {
   const { voters } = view.conf
   const after = act === 'promote' ? [...voters, id] : voters.filter((voter) => voter !== id)
@@ -89,18 +93,18 @@ function isSafe(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOp
   return before >= 0 && margin(after) >= (act === 'demote' ? 0 : before)
 }
 
-/** In words: what is not as wished, and what is awaited. */
+/** Describes each deviation from the desired state and what the autopilot is waiting for. */
 function* waits(
   view: AutopilotView,
   nowMs: number,
   options: ResolvedAutopilotOptions,
-  wish: AutopilotStep | undefined,
+  desired: AutopilotStep | undefined,
 ): Generator<Waiting> {
   const { voters, learners } = view.conf
   const living = voters.filter((id) => !isDead(view, nowMs, options, id)).length
   for (const id of voters) {
-    if (id === wish?.id || isHealthy(view, nowMs, options, id)) continue
-    const silent = said(silentMs(view, nowMs, id))
+    if (id === desired?.id || isHealthy(view, nowMs, options, id)) continue
+    const silent = describeSilence(silentMs(view, nowMs, id))
     if (!isDead(view, nowMs, options, id)) yield { id, why: `${silent}; it counts as dead after ${options.deadMs} ms` }
     else yield { id, why: `${silent}: dead; it keeps its place until a stable learner takes it` }
   }
@@ -109,12 +113,12 @@ function* waits(
     yield { id: undefined, why: `${living} of ${options.voters} wanted voters live, and there is no learner to promote` }
   }
   for (const id of learners) {
-    if (id !== wish?.id) yield { id, why: whyNotReady(view, nowMs, options, id) }
+    if (id !== desired?.id) yield { id, why: whyNotReady(view, nowMs, options, id) }
   }
 }
 
 function whyNotReady(view: AutopilotView, nowMs: number, options: ResolvedAutopilotOptions, id: RaftId): string {
-  if (!isHealthy(view, nowMs, options, id)) return said(silentMs(view, nowMs, id))
+  if (!isHealthy(view, nowMs, options, id)) return describeSilence(silentMs(view, nowMs, id))
   const since = view.members.get(id)?.caughtUpSinceMs
   if (since === undefined) return 'it is catching up'
   if (nowMs - since < options.stableMs) return `it has caught up for ${Math.round(nowMs - since)} of ${options.stableMs} ms`
@@ -138,17 +142,17 @@ function silentMs({ members }: AutopilotView, nowMs: number, id: RaftId): number
   return nowMs - (members.get(id)?.heardAtMs ?? Number.NEGATIVE_INFINITY)
 }
 
-/** The longest silent first. */
+/** Sorts the member that has been silent longest first. */
 function bySilence({ members }: AutopilotView): (a: RaftId, b: RaftId) => number {
   return (a, b) => (members.get(a)?.heardAtMs ?? 0) - (members.get(b)?.heardAtMs ?? 0) || a - b
 }
 
-/** The longest caught up first. */
+/** Sorts the member that has been caught up longest first. */
 function byStability({ members }: AutopilotView): (a: RaftId, b: RaftId) => number {
   const since = (id: RaftId): number => members.get(id)?.caughtUpSinceMs ?? Number.MAX_SAFE_INTEGER
   return (a, b) => since(a) - since(b) || a - b
 }
 
-function said(silentForMs: number): string {
+function describeSilence(silentForMs: number): string {
   return `silent for ${Math.round(silentForMs)} ms`
 }

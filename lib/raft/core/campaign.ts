@@ -4,15 +4,15 @@ import { type Message, makeMessage } from './messages.js'
 import type { Raft } from './raft.js'
 
 /**
- * pre-election: would we win? Nothing changes yet (thesis §9.6).
- * election: an ordinary one.
- * transfer: the leader asked us to take over, so votes are given although a leader is heard (thesis §3.10, §4.2.3).
+ * - `pre-election`: tests whether this peer would win, without changing term or vote (thesis §9.6).
+ * - `election`: an ordinary election.
+ * - `transfer`: requested by the leader, so peers vote even though they have an active leader (thesis §3.10, §4.2.3).
  */
 export type CampaignKind = 'pre-election' | 'election' | 'transfer'
 
 const TRANSFER_CONTEXT: Uint8Array = Buffer.from('CampaignTransfer', 'latin1')
 
-/** True for a vote request that the old leader itself brought about. */
+/** True for a vote request that is part of a leadership transfer. */
 export function isTransferVote(m: Message): boolean {
   return m.context !== null && compareBytes(m.context, TRANSFER_CONTEXT) === 0
 }
@@ -20,18 +20,18 @@ export function isTransferVote(m: Message): boolean {
 /** Campaigns, if this peer may. */
 export function hup(raft: Raft, kind: CampaignKind): void {
   if (raft.state === 'StateLeader' || !raft.promotable || hasUnappliedConfChange(raft)) return
-  // A leader may count on us; only its own word ends that.
+  // The leader's lease may rely on our vote promise. Only a transfer requested by that leader overrides the promise.
   if (kind !== 'transfer' && raft.isBound) return
   campaign(raft, kind)
 }
 
-/** Whoever does not know who votes now must not lead: changes take effect when applied. */
+/** Configuration changes take effect when applied. A peer with an unapplied change has a stale voter set and must not lead. */
 export function hasUnappliedConfChange({ log }: Raft): boolean {
-  // While a long backlog is applied the log may be cut behind what was, before the core hears of it.
+  // While a long backlog is applied, the log may be compacted past `applied` before the core learns of the progress.
   return log.some(Math.max(log.applied + 1, log.firstIndex()), log.committed + 1, isConfChange)
 }
 
-/** Asks every voter. */
+/** Requests a vote or pre-vote from every voter. */
 export function campaign(raft: Raft, kind: CampaignKind): void {
   if (kind === 'pre-election') raft.becomePreCandidate()
   else raft.becomeCandidate()
@@ -51,9 +51,9 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
 }
 
 /**
- * Whether this peer is the only voter, by every entry of its log: then no other leader can exist, and it may campaign without waiting
- * for an election timeout. Undefined while entries that are known to be committed are not applied: they may name other voters.
- * A later configuration needs this peer's own vote, so it would be in this log.
+ * Whether this peer is the only voter according to its entire log. If so, no other leader can exist and the peer may campaign
+ * without waiting for an election timeout. Any later configuration would need this peer's acknowledgement, so it would be in this
+ * log. Undefined while committed entries are unapplied, because they may add voters.
  */
 export function votesAlone({ id, tracker, log }: Pick<Raft, 'id' | 'tracker' | 'log'>): boolean | undefined {
   if (log.applied < log.committed) return undefined

@@ -6,13 +6,13 @@ import type { Raft } from './raft.js'
 import { broadcastAppend } from './replication.js'
 import { NONE } from './state.js'
 
-/** What a candidate or pre-candidate does with each message. */
+/** Handles a message as candidate or pre-candidate. */
 export function stepCandidate(raft: Raft, m: Message): void {
   switch (m.type) {
     case 'MsgProp':
       throw proposalDropped('campaigning')
     case 'MsgApp':
-      raft.becomeFollower(m.term, m.from) // always of our term here: someone else has won it
+      raft.becomeFollower(m.term, m.from) // the message has our term, so another candidate won this election
       handleAppend(raft, m)
       return
     case 'MsgHeartbeat':
@@ -36,7 +36,7 @@ export function stepCandidate(raft: Raft, m: Message): void {
 function countVote(raft: Raft, m: Message): void {
   learnCommit(raft, m)
   if (hasUnappliedConfChange(raft)) {
-    // Those who are to vote are about to change, and we may be none of them.
+    // The voter set is about to change and may no longer include this peer.
     raft.becomeFollower(raft.term, NONE)
     return
   }
@@ -57,7 +57,10 @@ function countVote(raft: Raft, m: Message): void {
   }
 }
 
-/** A refusal names an entry that is committed; if it is ours too, so is our log up to it, and perhaps a change of who votes. */
+/**
+ * A rejected vote carries the voter's last committed entry. If our log has that entry, commit up to it. The newly committed
+ * entries may include a configuration change.
+ */
 function learnCommit({ log }: Raft, { reject, commit, logTerm }: Message): void {
   if (reject && commit > log.committed && log.matches(commit, logTerm)) log.commitTo(commit)
 }

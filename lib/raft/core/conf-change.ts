@@ -2,8 +2,8 @@ import { SkeinError } from '../../base/errors.js'
 import type { ConfChange, ConfChangeSingle, Entry, EntryType, RaftId } from './state.js'
 
 /**
- * A configuration change as entry data: ASCII, `v3 r1`, led by `implicit` or `explicit` where the transition is not automatic.
- * The automatic change of nothing is empty data; it leaves a joint configuration.
+ * Encodes a configuration change as ASCII entry data, such as `v3 r1`. The prefix `implicit` or `explicit` marks a transition
+ * that is not automatic. An empty automatic change, which leaves a joint configuration, encodes as empty data.
  */
 export function encodeConfChange(change: ConfChange): { readonly type: EntryType; readonly data: Uint8Array } {
   const words = change.changes.map(({ type, nodeId }) => {
@@ -20,7 +20,7 @@ export function encodeConfChange(change: ConfChange): { readonly type: EntryType
   return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: Buffer.from(words.join(' '), 'latin1') }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the data is no configuration change */
+/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the data is not a configuration change */
 export function decodeConfChange(
   entry: Pick<Entry, 'type' | 'data' | 'index'>,
 ): ConfChange & Required<Pick<ConfChange, 'transition'>> {

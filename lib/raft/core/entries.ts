@@ -1,6 +1,6 @@
 import type { Entry } from './state.js'
 
-/** What an entry costs beside its data: type, term and index, about as the wire and the log write them. */
+/** Approximate encoded size of an entry's type, term and index, on the wire and in the log. */
 export const ENTRY_OVERHEAD_BYTES = 16
 
 /** Bytes an entry takes in a message or in the log. */
@@ -13,15 +13,15 @@ export function entriesSizeBytes(entries: readonly Entry[]): number {
   return payloadSizeBytes(entries) + entries.length * ENTRY_OVERHEAD_BYTES
 }
 
-/** Bytes of data alone, as its proposer counts them. */
+/** Total bytes of entry data, without overhead. */
 export function payloadSizeBytes(entries: readonly Entry[]): number {
   let sizeBytes = 0
-  // By index: an iterator would cost an object for each entry, and this is asked of every entry several times.
+  // An indexed loop avoids allocating an iterator result per entry. This function runs several times for every entry.
   for (let at = 0; at < entries.length; at++) sizeBytes += entries[at]!.data.length
   return sizeBytes
 }
 
-/** The longest prefix within `maxBytes`, but at least one entry: an oversized entry must still move. */
+/** The longest prefix within `maxBytes`. Includes at least one entry, so that an oversized entry cannot block progress. */
 export function limitSize(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   let sizeBytes = 0
   for (let count = 0; count < entries.length; count++) {

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.js'
 import { entrySizeBytes } from './entries.js'
 import type { Entry, EntryType } from './state.js'
 
-/** The newest entries stay as they came: they are about to be sent and applied. At twice as many, the older half is packed. */
+/** This many recent entries stay unpacked because they are about to be sent and applied. Packing starts at twice the number. */
 const looseEntries = 1024
 const pageEntriesMax = 256
 const pageBytesMax = 64 * 1024
@@ -18,11 +18,11 @@ interface Page {
 }
 
 /**
- * A stretch of the log without a gap. All but the newest entries are packed into pages: a hundred thousand entries that wait for
- * the next snapshot are then a few hundred objects, where the garbage collector would otherwise find and move each of them.
+ * A contiguous range of the log. Older entries are packed into pages to reduce garbage collection work. A hundred thousand
+ * entries awaiting the next snapshot then take only a few hundred objects.
  */
 export class EntryPages {
-  /** Of the first entry that is here, or of the next one to come. */
+  /** Index of the first stored entry, or of the next entry if none is stored. */
   #firstIndex: number
   /** Oldest first. The first one may begin before `firstIndex`. */
   #pages: Page[] = []
@@ -44,14 +44,14 @@ export class EntryPages {
     return this.#looseIndex + this.#loose.length - 1
   }
 
-  /** Undefined when the entry is not here. */
+  /** Undefined if the index is outside the stored range. */
   term(index: number): number | undefined {
     if (index < this.#firstIndex) return undefined
     if (index >= this.#looseIndex) return this.#loose[index - this.#looseIndex]?.term
     return this.#pages[this.#pageAt(index)]!.term
   }
 
-  /** Entries [lo, hi), which are here: as many as `maxBytes` allow, but at least one. */
+  /** Entries [lo, hi), limited to `maxBytes` but at least one. The whole range must be stored. */
   slice(lo: number, hi: number, maxBytes: number): readonly Entry[] {
     assert(this.#firstIndex <= lo && lo <= hi && hi <= this.lastIndex + 1, 'a slice lies within the entries')
     const entries: Entry[] = []
@@ -77,7 +77,7 @@ export class EntryPages {
     if (this.#loose.length >= 2 * looseEntries) this.#pack(this.#loose.length - looseEntries)
   }
 
-  /** Drops the entry at `index`, which may be the next to come, and all behind it. */
+  /** Drops the entry at `index` and all later entries. `index` may be `lastIndex + 1`. */
   truncateFrom(index: number): void {
     assert(this.#firstIndex <= index && index <= this.lastIndex + 1, 'what is cut off is here')
     if (index >= this.#looseIndex) {
@@ -92,7 +92,7 @@ export class EntryPages {
     this.#looseIndex = index
   }
 
-  /** Drops all entries up to `index`, which is here. */
+  /** Drops all entries up to and including `index`, which must be stored. */
   dropTo(index: number): void {
     assert(this.#firstIndex <= index && index <= this.lastIndex, 'what is dropped is here')
     this.#firstIndex = index + 1
@@ -104,7 +104,7 @@ export class EntryPages {
     else this.#pages = []
   }
 
-  /** Where the page of a packed entry is. */
+  /** Position in `#pages` of the page that holds `index`. */
   #pageAt(index: number): number {
     let [low, high] = [0, this.#pages.length - 1]
     while (low < high) {
@@ -155,7 +155,7 @@ function unpack({ firstIndex, type, term, ends, bytes }: Page, index: number): E
   return { type, term, index, data: new Uint8Array(bytes.buffer, start, end - start) }
 }
 
-/** Index behind the page's last entry. */
+/** The index after the page's last entry. */
 function endOf({ firstIndex, ends }: Page): number {
   return firstIndex + ends.length
 }

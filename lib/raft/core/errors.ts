@@ -1,25 +1,25 @@
-/** What a caller of the core may have to handle; match on the code, never on the message. */
+/** Errors that a caller of the core may have to handle. Match on the code, never on the message. */
 export type RaftErrorCode =
   /** The index lies before the first entry kept: only a snapshot has it. */
   | 'ERR_COMPACTED'
   /** The index lies after the last entry. */
   | 'ERR_UNAVAILABLE'
-  /** A snapshot is older than the one already there. */
+  /** The snapshot is no newer than the stored snapshot. */
   | 'ERR_SNAP_OUT_OF_DATE'
   /** The storage has no snapshot to send just now; the core asks again at the next chance. */
   | 'ERR_SNAPSHOT_TEMPORARILY_UNAVAILABLE'
   /** The proposal did not enter a log and never will; `reason` says why. */
   | 'ERR_PROPOSAL_DROPPED'
-  /** A message that only this peer may give itself came from another. */
+  /** A local-only message type arrived from another peer. */
   | 'ERR_STEP_LOCAL_MSG'
-  /** A response came from someone outside the configuration. */
+  /** A response came from a peer outside the configuration. */
   | 'ERR_STEP_PEER_NOT_FOUND'
   /** The configuration change is illegal in the present configuration. */
   | 'ERR_CONF_CHANGE'
-  /** A leader's log differs from what is committed here: some member has lost entries that it had acknowledged. This peer must not go on. */
+  /** The leader's log conflicts with an entry committed here, so some member lost acknowledged entries. This peer must stop. */
   | 'ERR_OTHER_HISTORY'
 
-/** Why a proposal was refused: what to do next depends on it (ask another peer, wait, give up). */
+/** Why a proposal was refused. The caller uses the reason to decide whether to try another peer, wait or give up. */
 export type DropReason =
   | 'no-leader'
   | 'campaigning'
@@ -28,11 +28,11 @@ export type DropReason =
   | 'transferring'
   | 'too-much-uncommitted'
 
-/** An outcome of the core that its caller can handle. A broken claim about our own code is a SkeinBug instead. */
+/** An error that the caller of the core can handle. A violated internal invariant is a SkeinBug instead. */
 export class RaftError extends Error {
   override readonly name = 'RaftError'
   readonly code: RaftErrorCode
-  /** Only of ERR_PROPOSAL_DROPPED. */
+  /** Set only for ERR_PROPOSAL_DROPPED. */
   readonly reason: DropReason | undefined
   constructor(code: RaftErrorCode, message: string, reason?: DropReason) {
     super(message)
@@ -41,8 +41,8 @@ export class RaftError extends Error {
   }
 }
 
-// The words are those of etcd/raft, so that its scripts and its users' eyes find what they know.
-// Shared values, because a Storage answers with them often and nobody reads their stack.
+// The messages match etcd/raft, so that its test scripts and its users recognise them. The instances are shared because a Storage
+// throws them often and their stacks are never read.
 export const ErrCompacted = new RaftError('ERR_COMPACTED', 'requested index is unavailable due to compaction')
 export const ErrUnavailable = new RaftError('ERR_UNAVAILABLE', 'requested entry at index is unavailable')
 export const ErrSnapOutOfDate = new RaftError('ERR_SNAP_OUT_OF_DATE', 'requested index is older than the existing snapshot')

@@ -6,7 +6,7 @@ import type { Raft } from './raft.js'
 import { adoptConf } from './reconfigure.js'
 import { NONE, type Snapshot } from './state.js'
 
-/** What a follower does with each message. */
+/** Handles a message as follower. */
 export function stepFollower(raft: Raft, m: Message): void {
   switch (m.type) {
     case 'MsgProp':
@@ -50,12 +50,12 @@ function hearLeader(raft: Raft, m: Message): void {
   raft.lead = m.from
 }
 
-/** Thesis §3.5: append if the logs meet before the new entries, else say where they might. */
+/** Thesis §3.5: appends if the preceding entry matches. Otherwise rejects with a hint of where the logs may match. */
 export function handleAppend(raft: Raft, m: Message): void {
   const { log } = raft
   refuseOtherHistory(log, m)
   if (m.index < log.committed) {
-    // An old message. What is committed matches, as far as it can be compared.
+    // The message is stale. Committed entries match the leader's log, as far as they can be compared.
     raft.send('MsgAppResp', m.from, { index: log.committed })
     return
   }
@@ -69,9 +69,10 @@ export function handleAppend(raft: Raft, m: Message): void {
 }
 
 /**
- * A leader has every committed entry (thesis §3.6.3). If its log differs from what is committed here, a member has forgotten entries that it had
- * acknowledged, and elected a leader without them. To answer it would confirm entries that this peer does not have. Compacted ones cannot be
- * compared. @throws {RaftError} ERR_OTHER_HISTORY
+ * A leader has every committed entry (thesis §3.6.3). A conflict with our committed entries means that some member lost
+ * acknowledged entries and elected a leader without them. Replying would acknowledge entries that this peer does not have.
+ * Compacted entries cannot be compared.
+ * @throws {RaftError} ERR_OTHER_HISTORY
  */
 function refuseOtherHistory(log: RaftLog, { index, logTerm, entries }: Message): void {
   refuseOtherEntry(log, index, logTerm)
@@ -92,22 +93,22 @@ export function handleHeartbeat(raft: Raft, m: Message): void {
   raft.send('MsgHeartbeatResp', m.from, { context: m.context, index: raft.options.votePromise })
 }
 
-/** Thesis §5.1. Either way the answer tells the leader what this peer has for sure. */
+/** Thesis §5.1. Whether or not the snapshot is restored, the response reports the last index known to match. */
 export function handleSnapshot(raft: Raft, m: Message): void {
   if (m.snapshot !== null) refuseOtherEntry(raft.log, m.snapshot.index, m.snapshot.term)
   const restored = m.snapshot !== null && restore(raft, m.snapshot)
   raft.send('MsgAppResp', m.from, { index: restored ? raft.log.lastIndex() : raft.log.committed })
 }
 
-/** Takes over a snapshot with its configuration; false if it is of no use. */
+/** Restores a snapshot and its configuration. Returns false if the snapshot is unnecessary or excludes this peer. */
 function restore(raft: Raft, snapshot: Snapshot): boolean {
   const { log } = raft
   if (snapshot.index <= log.committed) return false
   const { voters, votersOutgoing, learners } = snapshot.confState
-  // LearnersNext are outgoing voters. Someone outside could not even tell who leads.
+  // Ignore a configuration that excludes this peer. `learnersNext` needs no check: it is a subset of the outgoing voters.
   if (!voters.includes(raft.id) && !votersOutgoing.includes(raft.id) && !learners.includes(raft.id)) return false
   if (log.matches(snapshot.index, snapshot.term)) {
-    // We have all of it in the log: faster, and entries behind it are kept.
+    // The log already covers the snapshot. Committing is faster than restoring and keeps the later entries.
     log.commitTo(snapshot.index)
     return false
   }

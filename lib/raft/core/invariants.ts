@@ -6,8 +6,8 @@ import type { RawNode } from './raw-node.js'
 import { NONE } from './state.js'
 
 /**
- * What must hold of one peer after every step; run in tests and simulation, it walks the unstable log.
- * What must hold between peers (one leader a term, matching logs) needs more than one peer to see and lives in sim.
+ * Checks the invariants of one peer. Walks the unstable log, so only tests and the simulator call it after each step. Invariants
+ * that span peers (one leader per term, log matching) are checked in lib/sim.
  * @throws {SkeinBug} naming the first claim that does not hold
  */
 export function checkInvariants({ raft }: RawNode): void {

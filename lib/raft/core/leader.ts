@@ -12,7 +12,7 @@ import { broadcastAppend, broadcastHeartbeat, sendAppend, sendEntries } from './
 import { type Entry, NONE } from './state.js'
 import { continueTransfer, startTransfer } from './transfer.js'
 
-/** What a leader does with each message. */
+/** Handles a message as leader. */
 export function stepLeader(raft: Raft, m: Message): void {
   switch (m.type) {
     case 'MsgBeat':
@@ -36,7 +36,7 @@ export function stepLeader(raft: Raft, m: Message): void {
   }
 }
 
-/** Messages that say something about one member. */
+/** Handles the messages that concern one member's progress. */
 function stepPeer(raft: Raft, peer: Progress, m: Message): void {
   switch (m.type) {
     case 'MsgAppResp':
@@ -47,7 +47,7 @@ function stepPeer(raft: Raft, peer: Progress, m: Message): void {
     case 'MsgHeartbeatResp':
       peer.recentActive = true
       peer.appendPaused = false
-      // Behind, or probing though it may have everything: an append, if only an empty one, finds out.
+      // The peer lags or is still being probed. An append, even an empty one, reveals where its log ends.
       if (peer.match < raft.log.lastIndex() || peer.state === 'StateProbe') sendAppend(raft, peer)
       raft.lease.promised(m.from, beatOf(m.context), m.index)
       acknowledgeReads(raft, m.from, m.context)
@@ -56,11 +56,11 @@ function stepPeer(raft: Raft, peer: Progress, m: Message): void {
       if (peer.state !== 'StateSnapshot') return
       if (m.reject) peer.abortSnapshot()
       else peer.becomeProbe()
-      // Sent: its answer comes by itself. Failed: not again before the next heartbeat.
+      // After a success, wait for the follower's response. After a failure, wait for the next heartbeat before retrying.
       peer.appendPaused = true
       return
     case 'MsgUnreachable':
-      // What was sent ahead is probably lost.
+      // The pipelined appends were probably lost.
       if (peer.state === 'StateReplicate') peer.becomeProbe()
       return
     case 'MsgTransferLeader':
@@ -70,14 +70,14 @@ function stepPeer(raft: Raft, peer: Progress, m: Message): void {
   }
 }
 
-/** Steps down if a quorum was silent since the last check (thesis §6.2), and begins the next count. */
+/** Steps down unless a quorum was active since the last check (thesis §6.2), then resets the activity flags. */
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.quorumActive()) raft.becomeFollower(raft.term, NONE)
   for (const peer of raft.tracker.members) if (peer.id !== raft.id) peer.recentActive = false
 }
 
 function handleRejectedAppend(raft: Raft, peer: Progress, m: Message): void {
-  // The follower's term at its hint rules out every entry of ours with a higher term: one probe for each term, not each entry.
+  // None of our entries with a term above the hinted term can match. Skipping them takes one probe per term, not per entry.
   const hint = m.logTerm > 0 ? raft.log.findConflictByTerm(m.rejectHint, m.logTerm).index : m.rejectHint
   if (!peer.maybeDecreaseTo(m.index, hint)) return
   if (peer.state === 'StateReplicate') peer.becomeProbe()
@@ -86,7 +86,7 @@ function handleRejectedAppend(raft: Raft, peer: Progress, m: Message): void {
 
 function handleAcceptedAppend(raft: Raft, peer: Progress, m: Message): void {
   const { log } = raft
-  // No news, but a peer that was probed and has what we thought may stream again.
+  // A probed peer that confirms its known match index may return to replication, even though the index did not advance.
   const confirmed = peer.state === 'StateProbe' && peer.match === m.index
   if (!peer.maybeUpdate(m.index) && !confirmed) return
   if (peer.state === 'StateProbe') {
@@ -94,7 +94,7 @@ function handleAcceptedAppend(raft: Raft, peer: Progress, m: Message): void {
   } else if (peer.state === 'StateReplicate') {
     peer.inflights.freeUpTo(m.index)
   } else if (peer.match + 1 >= log.firstIndex()) {
-    // Wherever its log came from, ours now continues it; the snapshot under way is not needed.
+    // Our log now continues the follower's log, so the snapshot in flight is unnecessary.
     peer.becomeProbe()
     peer.becomeReplicate()
   }
@@ -111,12 +111,12 @@ function handleAcceptedAppend(raft: Raft, peer: Progress, m: Message): void {
   continueTransfer(raft, peer)
 }
 
-/** Takes proposals into the log and sends them on at once; the reason if it does not. */
+/** Appends proposals to the log and replicates them immediately. Returns the reason if they are dropped. */
 function propose(raft: Raft, proposals: readonly Entry[]): DropReason | undefined {
   assert(proposals.length > 0, 'a proposal proposes something')
   if (raft.tracker.get(raft.id) === undefined) return 'not-a-member'
   if (raft.leadTransferee !== NONE) return 'transferring'
-  // Decoded first: data that is no configuration change throws before anything is touched.
+  // Decode first, so that a malformed configuration change throws before the log is modified.
   const firstIndex = raft.log.lastIndex() + 1
   const pendingBefore = raft.pendingConfIndex
   const entries = proposals.map((entry, at) => {
@@ -135,7 +135,7 @@ function propose(raft: Raft, proposals: readonly Entry[]): DropReason | undefine
   return undefined
 }
 
-/** Stands in for a configuration change that came at the wrong time; its index tells the proposer that it was refused. */
+/** Replaces a configuration change that is not allowed now. The proposer takes the empty entry at its index as a refusal. */
 const NO_CHANGE: Entry = { type: 'EntryNormal', term: 0, index: 0, data: new Uint8Array(0) }
 
 /** One change at a time, and a joint configuration is left before anything else changes (thesis §4.1, §4.3). */
@@ -147,7 +147,7 @@ function isConfChangeTimely(raft: Raft, kind: 'leave' | 'change'): boolean {
 /** Appends to the leader's own log; its acknowledgement to itself waits, like a follower's, until the entries are durable. */
 export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): DropReason | undefined {
   const sizeBytes = payloadSizeBytes(proposals)
-  // A first proposal always fits, and so do empty entries: without them leaders could neither start nor leave a joint configuration.
+  // The first proposal always fits. So do empty entries, which a leader needs to start a term or leave a joint configuration.
   const isOverfull = raft.uncommittedBytes + sizeBytes > raft.options.maxUncommittedEntriesSize
   if (raft.uncommittedBytes > 0 && sizeBytes > 0 && isOverfull) return 'too-much-uncommitted'
   raft.uncommittedBytes += sizeBytes
@@ -159,8 +159,8 @@ export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): DropRea
 }
 
 /**
- * Proposes to leave a joint configuration that is to be left automatically, once it is applied here. Refused during a
- * transfer; the next applied entry tries again, here or at the next leader.
+ * Proposes leaving an auto-leave joint configuration once it has been applied here. During a leadership transfer the proposal is
+ * dropped. This leader or the next one retries when it applies another entry.
  */
 export function leaveJointIfDue(raft: Raft): void {
   const isDue = raft.state === 'StateLeader' && raft.tracker.conf.autoLeave && raft.log.applied >= raft.pendingConfIndex

@@ -2,31 +2,31 @@ import type { JointConfig } from './quorum.js'
 import type { RaftId } from './state.js'
 
 /**
- * A moment by two clocks of one process. The monotonic one may stand still while the machine is suspended, the other one may
- * be set back: whichever says that more time has passed is believed.
+ * A point in time on both clocks of one process. The monotonic clock may stop while the machine is suspended, and the wall clock
+ * may be set back. Elapsed time is therefore the larger of the two differences.
  */
 export interface Moment {
   readonly monotonicMs: number
   readonly wallMs: number
 }
 
-/** The part of a promise that a leader uses. So the clocks of two peers may differ by a tenth in how fast they go. */
+/** The fraction of a vote promise that the leader relies on. The rest allows for 10% clock drift between peers. */
 const SHARE_USED = 0.9
-/** Heartbeats of which it is remembered when they left; an answer to an older one comes too late to be of use. */
+/** Number of heartbeats whose send time is kept. A response to an older heartbeat is too late to be useful. */
 const BEATS_MAX = 64
 
 interface Promised {
-  /** When the heartbeat left that the peer answered: it cannot have promised earlier. */
+  /** Send time of the acknowledged heartbeat. The peer's promise cannot have started earlier. */
   readonly since: Moment
   readonly lengthMs: number
 }
 
 /**
- * What its followers promised to a leader in this term: not to vote for anybody else for a while (thesis §6.4.1).
+ * The leader's lease: its followers' promises, in this term, not to vote for another peer for a while (thesis §6.4.1).
  *
- * Each answer to a heartbeat says for how long, by the follower's own settings; one that is not bound to anything says nothing
- * and does not count. A promise is counted from when the heartbeat left here, so neither a slow network nor a stalled process
- * makes it longer. While a quorum is bound nobody else can be elected, and what is committed here is all there is.
+ * Each heartbeat response carries the promised duration, taken from the follower's own settings. A follower that promises nothing
+ * does not count. A promise runs from the heartbeat's send time, so a slow network or stalled process cannot extend it. While a
+ * quorum is bound, no other leader can be elected and this leader's commit index is the latest.
  */
 export class Lease {
   #beat = 0
@@ -35,12 +35,12 @@ export class Lease {
   readonly #promised = new Map<RaftId, Promised>()
   #isGivenAway = false
 
-  /** The number of the heartbeat that is about to be made. */
+  /** Allocates the sequence number of the next heartbeat. */
   nextBeat(): number {
     return ++this.#beat
   }
 
-  /** What has been made so far leaves now. */
+  /** Records the send time of all heartbeats created since the last call. */
   leaves(at: Moment): void {
     while (this.#lastToLeave < this.#beat) {
       this.#leftAt.set(++this.#lastToLeave, at)
@@ -48,7 +48,7 @@ export class Lease {
     }
   }
 
-  /** `id` answered this heartbeat and promised that much. */
+  /** Records that `id` acknowledged heartbeat `beat` with a promise of `lengthMs`. */
   promised(id: RaftId, beat: number, lengthMs: number): void {
     const since = this.#leftAt.get(beat)
     if (since === undefined || lengthMs <= 0) return
@@ -56,7 +56,7 @@ export class Lease {
     if (known === undefined || since.monotonicMs >= known.since.monotonicMs) this.#promised.set(id, { since, lengthMs })
   }
 
-  /** Somebody was told to take over: whoever promised may vote for that one at any time, however late the message arrives. */
+  /** Ends the lease for this term. After MsgTimeoutNow is sent, followers may vote for the transferee however late it arrives. */
   giveAway(): void {
     this.#isGivenAway = true
   }

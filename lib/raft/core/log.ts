@@ -17,10 +17,7 @@ export interface LogOptions {
   readonly applyUnstable: boolean
 }
 
-/**
- * The log of one peer: what storage has, then what it has not confirmed yet.
- * Always applied <= applying <= committed <= lastIndex.
- */
+/** The log of one peer: stable entries followed by unstable entries. Invariant: applied <= applying <= committed <= lastIndex. */
 export class RaftLog {
   readonly storage: Storage
   readonly unstable: Unstable
@@ -88,7 +85,7 @@ export class RaftLog {
     const usedBytes = entriesSizeBytes(stable)
     if (usedBytes >= maxBytes) return stable
     const rest = limitSize(this.unstable.slice(offset, hi), maxBytes - usedBytes)
-    // limitSize gives at least one entry, but here there are already others.
+    // limitSize returns one entry even if it is too large. Drop that entry, because the result is not empty without it.
     if (rest.length === 1 && usedBytes + entriesSizeBytes(rest) > maxBytes) return stable
     return stable.concat(rest)
   }
@@ -99,8 +96,8 @@ export class RaftLog {
   }
 
   /**
-   * Appends a leader's entries if the logs meet before them; returns the last index known to match then, else undefined.
-   * Only a conflicting suffix is dropped: a duplicate or late message must not cut off entries that came after it.
+   * Appends a leader's entries if the preceding entry matches. Returns the last index known to match, or undefined on a mismatch.
+   * Only a conflicting suffix is dropped, so a duplicate or late message cannot truncate newer entries.
    */
   maybeAppend({ prevIndex, prevTerm, entries }: AppendSlice, leaderCommit: number): number | undefined {
     if (!this.matches(prevIndex, prevTerm)) return undefined
@@ -110,7 +107,7 @@ export class RaftLog {
       assert(conflict > this.committed, `entry ${conflict} is committed and conflicts with none`)
       this.append(conflict === prevIndex + 1 ? entries : entries.slice(conflict - prevIndex - 1))
     }
-    // Not past the last new entry: what lies behind it may still differ from the leader's log.
+    // Commit no further than the last new entry. Later entries may still differ from the leader's log.
     this.commitTo(Math.min(leaderCommit, lastNew))
     return lastNew
   }
@@ -121,7 +118,7 @@ export class RaftLog {
     this.unstable.truncateAndAppend(entries)
   }
 
-  /** Index of the first entry we do not have in that term; undefined if we have them all. */
+  /** Index of the first entry that is missing from our log or has a different term there; undefined if all match. */
   #findConflict(entries: readonly Entry[]): number | undefined {
     for (let at = 0; at < entries.length; at++) {
       const { index, term } = entries[at]!
@@ -131,8 +128,8 @@ export class RaftLog {
   }
 
   /**
-   * The last index at most `index` whose term is at most `term`: the logs cannot meet behind it. With it goes its term,
-   * 0 if unknown. One refused probe so skips all entries of a diverged term (thesis §3.5, the optimisation at its end).
+   * Finds the last entry at or before `index` whose term is at most `term`. The logs cannot match after that entry. Returns its
+   * index and its term (0 if unknown). One rejected probe thus skips a whole divergent term (end of thesis §3.5).
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = index; at > 0; at--) {
@@ -150,21 +147,23 @@ export class RaftLog {
     this.committed = index
   }
 
-  /** Commits up to `index` if the entry there is of `term` (thesis §3.6.2: only entries of the own term commit by counting). */
+  /**
+   * Commits up to `index` if that entry has `term`. Thesis §3.6.2: only entries of the current term commit by counting replicas.
+   */
   maybeCommit(index: number, term: number): boolean {
     if (index <= this.committed || !this.matches(index, term)) return false
     this.commitTo(index)
     return true
   }
 
-  /** Committed entries to hand out next, within the bound of what may be under way. */
+  /** The next committed entries to apply, limited by `maxApplyingBytes`. */
   nextCommitted(): readonly Entry[] {
     if (!this.hasNextCommitted) return []
     return this.slice(this.applying + 1, this.#maxAppliable() + 1, this.#options.maxApplyingBytes - this.#applyingBytes)
   }
 
   get hasNextCommitted(): boolean {
-    // A snapshot must be in place before entries behind it are applied.
+    // A snapshot must be installed before the entries after it are applied.
     return !this.#applyingPaused && !this.hasSnapshotPending && this.applying < this.#maxAppliable()
   }
 
@@ -182,7 +181,7 @@ export class RaftLog {
     assert(index <= this.committed, 'only committed entries are applied')
     this.applying = index
     this.#applyingBytes += sizeBytes
-    // Stopping short of what was appliable means that the next entry does not fit.
+    // If fewer entries were handed out than could be applied, the next entry did not fit the limit.
     this.#applyingPaused = this.#applyingBytes >= this.#options.maxApplyingBytes || index < this.#maxAppliable()
   }
 
@@ -197,7 +196,7 @@ export class RaftLog {
     this.#applyingPaused = this.#applyingBytes >= this.#options.maxApplyingBytes
   }
 
-  /** The snapshot to send to a peer whose next entry is gone. */
+  /** The snapshot to send to a peer whose next entry has been compacted. */
   snapshot(): Snapshot {
     return this.unstable.snapshot ?? this.storage.snapshot()
   }
@@ -207,7 +206,7 @@ export class RaftLog {
     this.unstable.restore(snapshot)
   }
 
-  /** Visits entries [lo, hi) a page at a time until `found` says so; true if it did. */
+  /** Whether any entry in [lo, hi) satisfies `found`. Reads one page at a time. */
   some(lo: number, hi: number, found: (entry: Entry) => boolean): boolean {
     for (let at = lo; at < hi; ) {
       const page = this.slice(at, hi, this.#options.maxApplyingBytes)

@@ -13,7 +13,7 @@ export const EMPTY_CONF: ConfState = Object.freeze({
 })
 
 /**
- * The configuration after a change, by its plan.
+ * Returns the configuration that results from a change.
  * @throws {RaftError} ERR_CONF_CHANGE if it is illegal now; nothing has changed then
  * @see Ongaro 2014 §4.1 (one voter at a time), §4.3 (joint consensus)
  */
@@ -66,7 +66,10 @@ export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0
 }
 
-/** What must hold of every configuration. @throws {RaftError} ERR_CONF_CHANGE naming the claim that does not */
+/**
+ * Checks the invariants of a configuration.
+ * @throws {RaftError} ERR_CONF_CHANGE naming the violated invariant
+ */
 export function checkConf(conf: ConfState): void {
   for (const id of conf.learnersNext) {
     if (!conf.votersOutgoing.includes(id)) throw illegal(`${id} is in LearnersNext, but not in the outgoing voters`)
@@ -82,7 +85,7 @@ export function checkConf(conf: ConfState): void {
   if (conf.autoLeave) throw illegal('AutoLeave must be false when not joint')
 }
 
-/** The same configuration with sorted members, each once. */
+/** The same configuration with its members sorted and deduplicated. */
 export function sortedConf(conf: Partial<ConfState>): ConfState {
   return {
     voters: sorted(conf.voters),
@@ -101,7 +104,7 @@ function illegal(message: string): RaftError {
   return new RaftError('ERR_CONF_CHANGE', message)
 }
 
-/** A configuration being changed. A member is whoever is in any of its sets. */
+/** A mutable configuration. A peer is a member if it is in any of the sets. */
 class Draft {
   voters: Set<RaftId>
   votersOutgoing: Set<RaftId>
@@ -119,7 +122,7 @@ class Draft {
 
   apply(changes: readonly ConfChangeSingle[]): void {
     for (const { type, nodeId } of changes) {
-      // An application that vetoes a committed change empties its id; it then changes nothing.
+      // An application vetoes a committed change by setting its id to NONE.
       if (nodeId === NONE) continue
       if (type === 'v') this.#makeVoter(nodeId)
       else if (type === 'l') this.#makeLearner(nodeId)
@@ -148,7 +151,7 @@ class Draft {
 
   #makeLearner(id: RaftId): void {
     this.voters.delete(id)
-    // Still a voter of the old half: it may be a learner only once that half is left.
+    // An outgoing voter can become a learner only after the joint configuration is left.
     if (this.votersOutgoing.has(id)) this.learnersNext.add(id)
     else this.learners.add(id)
   }
@@ -205,7 +208,7 @@ export class Tracker implements Acknowledged {
         continue
       }
       const added = new Progress(id, Math.max(lastIndex, 1), learners.has(id), this.#limits)
-      // It has had no chance to speak yet; the next check of the quorum must not count that against the leader.
+      // The new member has had no chance to respond yet. The next quorum check must not count it as inactive.
       added.recentActive = true
       this.#progress.set(id, added)
     }
@@ -216,12 +219,12 @@ export class Tracker implements Acknowledged {
     return this.#progress.get(id)?.match ?? 0
   }
 
-  /** The highest index that is durable on a quorum of every half. */
+  /** The highest index that is durable on a quorum (on both quorums in a joint configuration). */
   committedIndex(): number {
     return this.#voters.committedIndex(this)
   }
 
-  /** True if a quorum was heard from since the last check. */
+  /** True if a quorum has responded since the last check. */
   quorumActive(): boolean {
     const active = new Map<RaftId, boolean>()
     for (const peer of this.#members) if (!peer.isLearner) active.set(peer.id, peer.recentActive)

@@ -4,7 +4,7 @@ import { ErrCompacted, ErrSnapOutOfDate, ErrUnavailable } from './errors.js'
 import { EMPTY_CONF } from './membership.js'
 import type { ConfState, Entry, HardState, Snapshot, Storage } from './state.js'
 
-/** What a peer finds at its start. */
+/** The state loaded from disk at startup. */
 export interface MemoryStorageStart {
   readonly hardState?: HardState
   /** The newest snapshot; the entries follow it, or overlap it. */
@@ -60,7 +60,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot
   }
 
-  /** Takes over term, vote and commit; an older record that was queued behind a newer one never lowers the commit index. */
+  /** Stores term, vote and commit index. The commit index never decreases, even if an older record arrives late. */
   setHardState(hardState: HardState): void {
     const commit = Math.max(hardState.commit, this.#hardState?.commit ?? 0)
     this.#hardState = { term: hardState.term, vote: hardState.vote, commit }
@@ -91,7 +91,10 @@ export class MemoryStorage implements Storage {
     this.#snapshot = snapshot
   }
 
-  /** Drops entries up to `index`, of which the newest snapshot must know. @throws {RaftError} ERR_COMPACTED, ERR_UNAVAILABLE */
+  /**
+   * Drops entries up to `index`, which the newest snapshot must cover.
+   * @throws {RaftError} ERR_COMPACTED, ERR_UNAVAILABLE
+   */
   compact(index: number): void {
     if (index < this.firstIndex()) throw ErrCompacted
     if (index > this.lastIndex()) throw ErrUnavailable

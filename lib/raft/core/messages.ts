@@ -1,6 +1,6 @@
 import { APPEND_THREAD, APPLY_THREAD, type Entry, type RaftId, type Snapshot } from './state.js'
 
-/** The field's message names (etcd-io/raft); local ones never cross the network. */
+/** Message names as in etcd-io/raft. Local messages never cross the network. */
 export type MessageType =
   | 'MsgHup'
   | 'MsgBeat'
@@ -43,14 +43,14 @@ export interface Message {
   readonly reject: boolean
   readonly rejectHint: number
   readonly context: Uint8Array | null
-  /** Only of MsgStorageAppend and MsgStorageApply: to be delivered when the write is durable. */
+  /** Only in MsgStorageAppend and MsgStorageApply: the messages to deliver once the work is complete. */
   readonly responses: readonly Message[]
 }
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([])
 const NO_RESPONSES: readonly Message[] = Object.freeze([])
 
-/** What a sender may say beside type, addressees and term; the rest is zero. */
+/** The optional fields of a message. Omitted fields default to zero or empty. */
 export type MessageFields = Partial<Omit<Message, 'type' | 'from' | 'to' | 'term'>>
 
 /** The one place where messages are made. */
@@ -96,7 +96,7 @@ const RESPONSES: ReadonlySet<MessageType> = new Set<MessageType>([
   'MsgStorageApplyResp',
 ])
 
-/** True for messages that only this peer, or its own storage threads, may give it. */
+/** True for message types that may come only from this peer or its storage threads. */
 export function isLocalType(type: MessageType): boolean {
   return LOCAL.has(type)
 }
@@ -111,7 +111,7 @@ export function isStorageThread(id: RaftId): boolean {
   return id === APPEND_THREAD || id === APPLY_THREAD
 }
 
-/** True for requests to whoever leads, in whatever term. */
+/** True for requests that concern the current leader, whatever its term. */
 export function isTermless(type: MessageType): boolean {
   return type === 'MsgProp' || type === 'MsgReadIndex' || type === 'MsgTransferLeader' || type === 'MsgForgetLeader'
 }

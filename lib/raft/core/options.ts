@@ -2,7 +2,7 @@ import { SkeinError } from '../../base/errors.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import type { RaftId, Storage } from './state.js'
 
-/** Options of one peer's core. Only ticks, counts and bytes: what a tick lasts is the runner's business. */
+/** Options of one peer's core, in ticks, counts and bytes. The runner defines how long a tick lasts. */
 export interface RaftOptions {
   /** This peer: an integer from 1 to 2^48 - 1, never used before by anyone (thesis §4.4). */
   readonly id: RaftId
@@ -11,31 +11,41 @@ export interface RaftOptions {
   /** Ticks between a leader's heartbeats, from 1. */
   readonly heartbeatTick: number
   readonly storage: Storage
-  /** Highest index the state machine has applied already; entries behind it are handed out. Default: what storage compacted away. */
+  /**
+   * Highest index that the state machine has already applied. Later entries are handed out. Default: the last compacted index.
+   */
   readonly applied?: number
   /** Bytes of entries in one append message; a single larger entry still travels alone. Default 256 KiB. */
   readonly maxSizePerMsg?: number
   /** Bytes of committed entries handed out and not yet applied. Default 1 MiB. */
   readonly maxCommittedSizePerReady?: number
-  /** Bytes of proposals not yet applied; past it proposals are dropped ('too-much-uncommitted'). Default 8 MiB. */
+  /** Limit on the bytes of unapplied proposals. Further proposals are dropped ('too-much-uncommitted'). Default 8 MiB. */
   readonly maxUncommittedEntriesSize?: number
-  /** Append messages under way to one follower; past it only heartbeats. Default 256. */
+  /** Limit on append messages in flight to one follower. At the limit no more entries are sent. Default 256. */
   readonly maxInflightMsgs?: number
-  /** Bytes of entries under way to one follower, at least maxSizePerMsg. What a slow network holds of it heartbeats wait for. Default: the larger of 1 MiB and maxSizePerMsg. */
+  /**
+   * Limit on entry bytes in flight to one follower, at least maxSizePerMsg. On a slow network, heartbeats queue behind these
+   * bytes. Default: the larger of 1 MiB and maxSizePerMsg.
+   */
   readonly maxInflightBytes?: number
   /** Writes go to APPEND_THREAD and APPLY_THREAD as messages and are answered when durable; `advance` is not used. Default false. */
   readonly asyncStorageWrites?: boolean
-  /** A leader steps down when it has not heard from a quorum for electionTick; votes are refused while a leader is heard. Default false. */
+  /**
+   * A leader steps down after electionTick without contact to a quorum. Followers with an active leader ignore vote requests.
+   * Default false.
+   */
   readonly checkQuorum?: boolean
   /** Ask whether an election could be won before raising the term (thesis §9.6). Default false. */
   readonly preVote?: boolean
   /**
-   * Answers heartbeats with a promise: not to vote for another one, nor for itself, for electionTick ticks, which last at least this
-   * long in the unit of the runner's clock. Bound by it from the start on, for a life before may have promised. Such a peer does not
-   * forget its leader on request, and may itself lead with a lease. Needs checkQuorum. Default 0: no promise.
+   * Makes each heartbeat response a promise not to vote or campaign for electionTick ticks. The value is the minimum duration of
+   * those ticks, in the unit of the runner's clock. The promise also binds at startup, because the peer may have made one before
+   * restarting. The peer ignores `forgetLeader` and may hold a lease as leader. Requires checkQuorum. Default 0: no promise.
    */
   readonly votePromise?: number
-  /** Heartbeats carry numbers that their answers echo, so that a runner can measure round trips. Always, with `votePromise`. Default false. */
+  /**
+   * Numbers the heartbeats, so that a runner can measure round trips from the responses. Implied by `votePromise`. Default false.
+   */
   readonly numberedHeartbeats?: boolean
   /** How reads are confirmed: 'safe' by a round of heartbeats, 'lease' by trust in clocks (needs checkQuorum). Default 'safe'. */
   readonly readOnlyOption?: 'safe' | 'lease'
@@ -46,18 +56,20 @@ export interface RaftOptions {
   /** A leader that is removed or made a learner becomes a follower at once. Default false. */
   readonly stepDownOnRemoval?: boolean
   /**
-   * Elections message for message as in etcd/raft, without two repairs; only for its scripts. Default false.
-   * First: there vote requests leave before term, vote and log are durable. With asynchronous storage a candidate that forgets its
-   * request in a crash asks again in the same term with a shorter log, and old grants elect it.
-   * Second: there a refusal does not say what is committed. Voters that cannot learn that the old half was left need its votes,
-   * while those who left have longer logs and may no longer campaign.
+   * Runs elections exactly as etcd/raft does, for its test scripts only. Default false. This disables two fixes:
+   *
+   * 1. etcd sends vote requests before term, vote and log are durable. With asynchronous storage, a crashed candidate can repeat
+   * the request in the same term with a shorter log and win on the earlier grants.
+   *
+   * 2. etcd's vote rejections carry no commit index. Voters that never learn that a joint configuration has ended still need the
+   * outgoing voters. Those voters have longer logs but may no longer campaign, so no leader is elected.
    */
   readonly electionsAsInEtcd?: boolean
   /** Uniform in [0, 1): spreads election timeouts. Default: a generator seeded with the id. */
   readonly random?: Random
 }
 
-/** Options with every default filled in and every bound checked; nothing behind this checks again. */
+/** Options with defaults filled in and bounds checked. Later code does not validate them again. */
 export type ResolvedRaftOptions = Required<Omit<RaftOptions, 'applied'>> & { readonly applied: number | undefined }
 
 const MIB = 1024 * 1024

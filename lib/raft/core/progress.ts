@@ -2,20 +2,20 @@ import { assert } from '../../base/assert.js'
 import type { RaftId } from './state.js'
 
 /**
- * How the leader treats a follower (drawn in raft/README.md):
- * probe: where the logs meet is a guess, one message per heartbeat or answer;
- * replicate: the guess was right, messages stream ahead of the answers;
- * snapshot: the entries are gone, nothing is sent until the snapshot has arrived.
+ * How the leader replicates to a follower (diagram in raft/README.md).
+ * - probe: the match index is unknown, so the leader sends one append per heartbeat or response.
+ * - replicate: the logs match, so the leader pipelines appends.
+ * - snapshot: the needed entries are compacted, so the leader sends no appends until the snapshot has arrived.
  */
 export type ProgressState = 'StateProbe' | 'StateReplicate' | 'StateSnapshot'
 
-/** Bounds of what may be under way to one follower. */
+/** Limits on the appends in flight to one follower. */
 export interface InflightLimits {
   readonly maxMessages: number
   readonly maxBytes: number
 }
 
-/** The append messages under way to one follower: last index and size of each, oldest first, in a growing ring. */
+/** The appends in flight to one follower. A growing ring buffer holds the last index and size of each, oldest first. */
 export class Inflights {
   readonly #limits: InflightLimits
   #indexes: number[] = []
@@ -36,7 +36,7 @@ export class Inflights {
     return this.#bytes
   }
 
-  /** Full at the message bound, or once the byte bound is reached: one message may step over it, so that a large one can move. */
+  /** True once either limit is reached. The last message may exceed the byte limit, so that a large message can still be sent. */
   get full(): boolean {
     return this.#count >= this.#limits.maxMessages || this.#bytes >= this.#limits.maxBytes
   }
@@ -86,16 +86,16 @@ export class Progress {
   readonly id: RaftId
   readonly inflights: Inflights
   isLearner: boolean
-  /** Highest index known to be durable there. */
+  /** Highest index known to be durable on the peer. */
   match = 0
   /** Index of the next entry to send. */
   next: number
-  /** Highest commit index told to this peer; falls back when what was sent is in doubt. */
+  /** Highest commit index sent to this peer. Lowered when the message may have been lost. */
   sentCommit = 0
   state: ProgressState = 'StateProbe'
-  /** Index of the snapshot under way; 0 outside StateSnapshot. */
+  /** Index of the snapshot in flight; 0 outside StateSnapshot. */
   pendingSnapshot = 0
-  /** Heard from since the last check of the quorum. */
+  /** Whether the peer has responded since the last quorum check. */
   recentActive = false
   /** Waiting for an answer or a heartbeat before the next append. */
   appendPaused = false
@@ -107,7 +107,7 @@ export class Progress {
     this.inflights = new Inflights(limits)
   }
 
-  /** As at the start of a term: nothing is known but the own log. */
+  /** Resets to the state at the start of a term, when the leader knows only its own log. */
   reset(match: number, next: number): void {
     this.#enter('StateProbe')
     this.match = match
@@ -117,7 +117,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that has been sent was probably restored: probe behind it, not at the old match.
+    // A snapshot that was sent has probably been restored, so probe after it instead of at the old match index.
     const next = this.state === 'StateSnapshot' ? Math.max(this.match, this.pendingSnapshot) + 1 : this.match + 1
     this.#enter('StateProbe')
     this.next = next
@@ -136,7 +136,7 @@ export class Progress {
     this.sentCommit = snapshotIndex
   }
 
-  /** The snapshot did not arrive: probe from what is known. */
+  /** Returns to probing from the match index after a snapshot transfer failed. */
   abortSnapshot(): void {
     this.pendingSnapshot = 0
     this.becomeProbe()
@@ -157,12 +157,12 @@ export class Progress {
     this.appendPaused = this.inflights.full
   }
 
-  /** True if telling `commit` can move the follower and nothing sent so far moves it as far as its log goes. */
+  /** True if sending `commit` could advance the follower's commit index beyond what earlier messages allow. */
   canBumpCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1
   }
 
-  /** The follower has everything up to `index`; false if that is no news. */
+  /** Records that the follower has all entries up to `index`. Returns false if that was already known. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false
     this.match = index
@@ -171,13 +171,16 @@ export class Progress {
     return true
   }
 
-  /** The follower refused an append after `rejected` and guesses the logs meet at `matchHint`; false if the refusal is stale. */
+  /**
+   * Lowers `next` after the follower rejected the append following index `rejected`. `matchHint` is where the follower thinks the
+   * logs may match. Returns false if the rejection is stale.
+   */
   maybeDecreaseTo(rejected: number, matchHint: number): boolean {
     if (this.state === 'StateReplicate') {
       if (rejected <= this.match) return false
       this.next = this.match + 1
     } else {
-      // Probes go one at a time, so an answer to anything but the last one is old.
+      // Probes are sent one at a time, so a response to any earlier probe is stale.
       if (this.next - 1 !== rejected) return false
       this.next = Math.max(Math.min(rejected, matchHint + 1), this.match + 1)
       this.appendPaused = false

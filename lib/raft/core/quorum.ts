@@ -2,7 +2,7 @@ import type { RaftId } from './state.js'
 
 export type VoteResult = 'VotePending' | 'VoteLost' | 'VoteWon'
 
-/** Who has acknowledged how much. */
+/** The index that each voter has acknowledged. */
 export interface Acknowledged {
   /** The highest index (or any other rising number) that `id` acknowledged; 0 for none. */
   ackedIndex(id: RaftId): number
@@ -10,7 +10,7 @@ export interface Acknowledged {
 
 /** A set of voters that decides by majority. Immutable; an empty one agrees with everything. */
 export class Majority {
-  /** Ascending, each once. */
+  /** Sorted ascending, without duplicates. */
   readonly ids: readonly RaftId[]
   readonly #sorted: Float64Array
 
@@ -27,7 +27,7 @@ export class Majority {
     return this.ids.includes(id)
   }
 
-  /** The highest index a majority has acknowledged; Infinity when there is nobody to ask. */
+  /** The highest index that a majority has acknowledged; Infinity if there are no voters. */
   committedIndex(acknowledged: Acknowledged): number {
     const count = this.ids.length
     if (count === 0) return Number.POSITIVE_INFINITY
@@ -41,7 +41,7 @@ export class Majority {
       }
       sorted[at] = index
     }
-    // Ascending: everyone from here up, a bare majority, has acknowledged at least this.
+    // The array is ascending, so the voters from this position on form the smallest majority that reached this index.
     return sorted[count - Math.floor(count / 2) - 1]!
   }
 
@@ -60,7 +60,7 @@ export class Majority {
   }
 }
 
-/** Two majorities that must both agree (thesis §4.3); with an empty outgoing half, an ordinary one. */
+/** Two majorities that must both agree (thesis §4.3). Acts as a simple majority when the outgoing set is empty. */
 export class JointConfig {
   readonly incoming: Majority
   readonly outgoing: Majority
@@ -88,7 +88,7 @@ export class JointConfig {
     const incoming = this.incoming.voteResult(votes)
     const outgoing = this.outgoing.voteResult(votes)
     if (incoming === outgoing) return incoming
-    // One lost half loses the vote; otherwise one half is still open.
+    // Losing either majority loses the vote. Otherwise one majority is still undecided.
     return incoming === 'VoteLost' || outgoing === 'VoteLost' ? 'VoteLost' : 'VotePending'
   }
 }

@@ -30,9 +30,9 @@ export class Raft {
   lead: RaftId = NONE
   state: RaftState = 'StateFollower'
 
-  /** Messages that may leave at once. */
+  /** Messages that may be sent immediately. */
   messages: Message[] = []
-  /** Messages that promise something and wait until it is durable. */
+  /** Messages that may be sent only after the pending state is durable. */
   messagesAfterAppend: Message[] = []
   readStates: ReadState[] = []
 
@@ -40,10 +40,10 @@ export class Raft {
   electionElapsed = 0
   heartbeatElapsed = 0
   randomizedElectionTimeout = 0
-  /** Ticks since a heartbeat was answered; of the time before the start nobody knows. */
+  /** Ticks since the last heartbeat response. Starts at 0 because this peer may have responded just before a restart. */
   ticksSincePromise = 0
 
-  /** Leader: who is to lead next. */
+  /** Leader: the target of the leadership transfer in progress. */
   leadTransferee: RaftId = NONE
   /** Leader: no configuration change may be proposed before this index is applied. */
   pendingConfIndex = 0
@@ -51,7 +51,7 @@ export class Raft {
   uncommittedBytes = 0
   /** Leader: reads not yet confirmed. */
   reads = new ReadQueue()
-  /** Leader: how long nobody else can be elected. */
+  /** Leader: tracks how long no other peer can be elected. */
   lease = new Lease()
   /** Index of the last snapshot restored; configuration changes up to it are part of it. */
   restoredIndex = 0
@@ -88,7 +88,7 @@ export class Raft {
         { option: 'applied', got: applied },
       )
     }
-    // Only what is committed is ever applied; the commit index on disk may lag behind (thesis §3.8).
+    // An applied entry is committed, even if the commit index on disk lags behind (thesis §3.8).
     this.log.commitTo(applied)
     this.log.appliedTo(applied, 0)
   }
@@ -122,9 +122,9 @@ export class Raft {
     if (this.electionElapsed >= this.options.electionTick) {
       this.electionElapsed = 0
       if (this.options.checkQuorum) this.stepLocal('MsgCheckQuorum')
-      // The successor had an election timeout to take over.
+      // Abort a transfer that did not complete within an election timeout.
       abortTransfer(this)
-      // What a transfer kept from being proposed nobody would propose until the next write.
+      // A transfer may have blocked leaving the joint configuration. Retry now instead of waiting for the next write.
       leaveJointIfDue(this)
     }
     if (this.state !== 'StateLeader' || this.heartbeatElapsed < this.options.heartbeatTick) return
@@ -132,7 +132,7 @@ export class Raft {
     this.stepLocal('MsgBeat')
   }
 
-  /** Gives this peer a message of its own. */
+  /** Steps a local message. */
   stepLocal(type: MessageType): void {
     this.step(makeMessage(type, this.id, this.id, 0))
   }
@@ -187,7 +187,7 @@ export class Raft {
     }
   }
 
-  /** Thesis §4.2.3: whoever hears a leader does not listen to candidates, unless the leader itself sent them. */
+  /** Thesis §4.2.3: a peer with an active leader ignores vote requests, except those of a leadership transfer. */
   #refusesToListen(m: Message): boolean {
     if (m.type !== 'MsgVote' && m.type !== 'MsgPreVote') return false
     const hearsLeader =
@@ -196,15 +196,15 @@ export class Raft {
   }
 
   /**
-   * It has promised, perhaps before a restart, not to take part in an election (`votePromise`). Unlike hearing a leader this outlasts
-   * a change of term: a message of a term that nobody leads yet must not free it.
+   * True while this peer is bound by a promise not to vote or campaign (`votePromise`), possibly made before a restart. The
+   * promise survives a term change, because a message from a term without a leader must not release it.
    */
   get isBound(): boolean {
     return this.options.votePromise > 0 && this.ticksSincePromise < this.options.electionTick
   }
 
   #meetHigherTerm(m: Message): void {
-    // A pre-vote is about a term nobody has entered yet, and so is its being granted.
+    // Pre-vote requests and grants carry a future term that no peer has entered yet.
     if (m.type === 'MsgPreVote' || (m.type === 'MsgPreVoteResp' && !m.reject)) return
     const fromLeader = m.type === 'MsgApp' || m.type === 'MsgHeartbeat' || m.type === 'MsgSnap'
     this.becomeFollower(m.term, fromLeader ? m.from : NONE)
@@ -213,14 +213,14 @@ export class Raft {
   #answerStale(m: Message): void {
     const { checkQuorum, preVote } = this.options
     if ((checkQuorum || preVote) && (m.type === 'MsgHeartbeat' || m.type === 'MsgApp')) {
-      // We raised our term while cut off, and those who hear this leader will not vote for us: tell it our term, so
-      // that it steps down and an election brings us together.
+      // This peer raised its term while partitioned, and the leader's followers will not vote for it. Replying with the higher
+      // term makes the leader step down, and the next election reunites the group.
       this.send('MsgAppResp', m.from)
     } else if (m.type === 'MsgPreVote') {
-      // A candidate of an older term would otherwise ask for ever, if its log is behind and pre-vote was switched on late.
+      // Without a rejection, a candidate with an older term and log could retry forever if pre-vote was enabled late.
       this.send('MsgPreVoteResp', m.from, { reject: true })
     } else if (m.type === 'MsgStorageAppendResp' && m.snapshot !== null) {
-      // Entries of that write may have been replaced since; a snapshot is committed, and right in any term.
+      // The entries of that write may have been replaced since. Its snapshot is committed, and so is valid in any term.
       this.#appliedSnapshot(m.snapshot.index)
     }
   }
@@ -229,7 +229,7 @@ export class Raft {
     const mayVote =
       this.vote === m.from ||
       (this.vote === NONE && this.lead === NONE) ||
-      // A pre-vote costs nothing.
+      // Granting a pre-vote changes no state.
       (m.type === 'MsgPreVote' && m.term > this.term)
     const answer = m.type === 'MsgVote' ? 'MsgVoteResp' : 'MsgPreVoteResp'
     // Learners vote too: the candidate may know of their promotion before they do.
@@ -237,7 +237,7 @@ export class Raft {
       this.send(answer, m.from, { reject: true, ...(this.options.electionsAsInEtcd ? {} : this.#lastCommitted()) })
       return
     }
-    // With the term of the request: a pre-vote is granted for the term to come.
+    // Reply with the request's term, because a pre-vote is granted for a future term.
     this.queue(makeMessage(answer, this.id, m.from, m.term))
     if (m.type === 'MsgPreVote') return
     this.electionElapsed = 0
@@ -256,7 +256,7 @@ export class Raft {
     this.queue(makeMessage(type, this.id, to, this.term, fields))
   }
 
-  /** Passes a request on to the leader. Proposals and reads stay without a term: they are good for a leader of any. */
+  /** Forwards a request to the leader. Proposals and reads carry no term, because a leader of any term may serve them. */
   forward(m: Message, to: RaftId): void {
     const term = m.type === 'MsgProp' || m.type === 'MsgReadIndex' ? 0 : this.term
     this.queue(makeMessage(m.type, m.from === NONE ? this.id : m.from, to, term, m))
@@ -265,8 +265,8 @@ export class Raft {
   queue(m: Message): void {
     const isRequest = m.type === 'MsgVote' && !this.options.electionsAsInEtcd
     if (isRequest || m.type === 'MsgAppResp' || m.type === 'MsgVoteResp' || m.type === 'MsgPreVoteResp') {
-      // These promise: that entries are on disk, that no one else gets the vote, that this log never asks again in this term.
-      // They leave after the write.
+      // These messages are sent only after the write. They guarantee that entries are on disk, that no other candidate gets the
+      // vote, or that this peer never campaigns again in this term.
       this.messagesAfterAppend.push(m)
       return
     }
@@ -282,7 +282,7 @@ export class Raft {
     this.state = 'StateFollower'
   }
 
-  /** Asks around without touching term or vote. */
+  /** Starts a pre-vote round without changing term or vote. */
   becomePreCandidate(): void {
     assert(this.state !== 'StateLeader', 'a leader does not campaign')
     this.tracker.resetVotes()
@@ -314,7 +314,7 @@ export class Raft {
   }
 
   #reset(term: number): void {
-    // In the same term the vote stays: it was given, and one term has one vote (thesis §3.4).
+    // Keep the vote within the same term, because a peer votes only once per term (thesis §3.4).
     if (this.term !== term) {
       this.term = term
       this.vote = NONE
@@ -334,7 +334,7 @@ export class Raft {
     this.lease = new Lease()
   }
 
-  /** May campaign: a voter with its own state in place. */
+  /** Whether this peer may campaign: it is a voter and has no snapshot waiting to be installed. */
   get promotable(): boolean {
     const self = this.tracker.get(this.id)
     return self !== undefined && !self.isLearner && !this.log.hasSnapshotPending

@@ -43,11 +43,11 @@ type Draft<T> = { -readonly [Key in keyof T]: T[Key] }
  * @see Ongaro 2014; the shape and the message flow are those of etcd/raft
  */
 export class RawNode {
-  /** The state behind the face, for checkInvariants and tests; nothing else reads it. */
+  /** The internal state, exposed only for checkInvariants and tests. */
   readonly raft: Raft
   #lastSoftState: SoftState
   #lastHardState: HardState
-  /** Synchronous storage: what this peer owes itself once the accepted Ready is carried out. */
+  /** Synchronous storage: messages to this peer itself, stepped when `advance` is called. */
   #onAdvance: Message[] = []
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -61,7 +61,7 @@ export class RawNode {
     return this.raft.options.asyncStorageWrites
   }
 
-  /** Time passes by one tick. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     this.raft.tick()
   }
@@ -76,20 +76,26 @@ export class RawNode {
     return votesAlone(this.raft)
   }
 
-  /** Proposes one entry; it may still be lost with a leader. @throws {RaftError} ERR_PROPOSAL_DROPPED: it will never be in a log */
+  /**
+   * Proposes one entry. The entry may still be lost if the leader changes.
+   * @throws {RaftError} ERR_PROPOSAL_DROPPED: it will never be in a log
+   */
   propose(data: Uint8Array): void {
     this.proposeAll([data])
   }
 
-  /** Proposes several entries that go to the followers together: all of them or none. @throws {RaftError} ERR_PROPOSAL_DROPPED */
+  /**
+   * Proposes several entries as one batch. Either all are appended or all are dropped.
+   * @throws {RaftError} ERR_PROPOSAL_DROPPED
+   */
   proposeAll(all: readonly Uint8Array[]): void {
     this.#stepOwn('MsgProp', { entries: all.map((data) => ({ type: 'EntryNormal', term: 0, index: 0, data })) })
   }
 
   /**
-   * Proposes a configuration change. One that comes while another is under way is committed as an empty entry.
+   * Proposes a configuration change. If another change is in progress, an empty entry is committed instead.
    * @throws {RaftError} ERR_PROPOSAL_DROPPED
-   * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE if the change has no meaning
+   * @throws {SkeinError} ERR_SKEIN_CONF_CHANGE if the change is malformed
    */
   proposeConfChange(change: ConfChange): void {
     const { type, data } = encodeConfChange(change)
@@ -107,14 +113,14 @@ export class RawNode {
   }
 
   /**
-   * Takes a message from another peer, or from the own storage threads.
+   * Handles a message from another peer or from this peer's storage threads.
    * @throws {RaftError} ERR_STEP_LOCAL_MSG, ERR_STEP_PEER_NOT_FOUND, ERR_PROPOSAL_DROPPED
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if it lacks a term, or proposes a configuration change that does not decode
    */
   step(m: Message): void {
     if (!isStorageThread(m.from)) {
       if (isLocalType(m.type)) throw ErrStepLocalMsg
-      // Term 0 means "local" further in, where it would pass every check of the term.
+      // The core treats term 0 as a local message, which would bypass every term check.
       if (m.term === 0 && !isTermless(m.type)) {
         throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${m.type} from ${m.from}: expected a term from 1, got 0`, { path: 'term' })
       }
@@ -128,24 +134,24 @@ export class RawNode {
     this.raft.step(makeMessage('MsgTransferLeader', id, NONE, 0))
   }
 
-  /** A follower forgets its leader and may vote at once; for those who know by other means that it is gone. */
+  /** Makes a follower forget its leader so that it can vote immediately. Use when the leader is known to be dead. */
   forgetLeader(): void {
     this.#stepOwn('MsgForgetLeader')
   }
 
-  /** Asks for an index to read at; it comes as a read state with `context`, or is lost and may be asked for again. */
+  /** Requests a read index, which arrives as a read state with `context`. The request may be lost and can be repeated. */
   readIndex(context: Uint8Array): void {
     this.#stepOwn('MsgReadIndex', { entries: [{ type: 'EntryNormal', term: 0, index: 0, data: context }] })
   }
 
-  /** The heartbeats of the Readys taken so far leave at this moment, or later. Only needed for `leaseIndex`. */
+  /** Records the earliest send time of the heartbeats in the Readys taken so far. Needed only for `leaseIndex`. */
   heartbeatsLeave(at: Moment): void {
     this.raft.lease.leaves(at)
   }
 
   /**
-   * The index to read at without asking anybody: as leader while a quorum is bound by its promise (`votePromise`). Undefined when
-   * there is no such certainty; `readIndex` asks then. Safe as long as the clocks of two peers differ by at most a tenth in speed.
+   * The index at which a leader may read without a heartbeat round, while a quorum is bound by `votePromise`. Undefined without a
+   * valid lease; use `readIndex` then. Safe as long as the clock rates of any two peers differ by at most 10%.
    * @see Ongaro 2014 §6.4.1
    */
   leaseIndex(now: Moment): number | undefined {
@@ -159,7 +165,7 @@ export class RawNode {
     this.raft.step(makeMessage('MsgUnreachable', id, NONE, 0))
   }
 
-  /** Sending a snapshot to `id` has ended; without this report nothing more is sent there until it answers. */
+  /** Reports the end of a snapshot transfer. Without this call, replication to `id` stays paused until that peer responds. */
   reportSnapshot(id: RaftId, ok: boolean): void {
     this.raft.step(makeMessage('MsgSnapStatus', id, NONE, 0, { reject: !ok }))
   }
@@ -198,7 +204,7 @@ export class RawNode {
     )
   }
 
-  /** What to do now; asking is a promise to do it. */
+  /** Returns the pending work. The caller must carry out all of it. */
   ready(): Ready {
     assert(this.#onAdvance.length === 0, 'a Ready is advanced before the next one')
     const { raft } = this
@@ -211,7 +217,7 @@ export class RawNode {
       messages: raft.messages,
       mustSync: false,
     }
-    // Commit alone may be lost: it is found again (thesis §3.8).
+    // A change of only the commit index needs no sync, because the index can be relearned (thesis §3.8).
     ready.mustSync =
       ready.entries.length > 0 || hardState.term !== this.#lastHardState.term || hardState.vote !== this.#lastHardState.vote
     if (this.#hasNewSoftState()) ready.softState = this.#lastSoftState = raft.softState
@@ -237,14 +243,14 @@ export class RawNode {
     for (const m of steps) this.raft.step(m)
   }
 
-  /** Writing happens elsewhere: everything that waits for it travels with the write and comes back behind it. */
+  /** Asynchronous storage: attaches the messages that depend on a write to that write, for delivery when it completes. */
   #addStorageMessages(ready: Draft<Ready>, promises: Message[]): void {
     const { id } = this.raft
     const { entries, hardState, snapshot = null, committedEntries } = ready
     const messages = ready.messages as Message[]
     if (entries.length > 0 || hardState !== undefined || snapshot !== null || promises.length > 0) {
       const written = this.#writtenMessage(ready)
-      // Behind the leader's acknowledgement to itself, which looks up terms among the unstable entries.
+      // `written` must follow the leader's self-acknowledgement, which looks up terms among the unstable entries.
       const responses = written === undefined ? promises : [...promises, written]
       const { term = 0, vote = NONE, commit = 0 } = hardState ?? {}
       messages.push(makeMessage('MsgStorageAppend', id, APPEND_THREAD, term, { vote, commit, entries, snapshot, responses }))
@@ -255,7 +261,10 @@ export class RawNode {
     }
   }
 
-  /** The caller writes before it sends: promises to others leave with the Ready, those to oneself wait for `advance`. */
+  /**
+   * Synchronous storage: the caller writes before it sends, so responses to other peers go into the Ready. Responses to this peer
+   * wait for `advance`.
+   */
   #splitPromises(ready: Draft<Ready>, promises: Message[]): void {
     const { id } = this.raft
     const messages = ready.messages as Message[]
@@ -266,12 +275,13 @@ export class RawNode {
   }
 
   /**
-   * The confirmation that everything unstable so far is durable; undefined if there is nothing to confirm.
+   * The confirmation that all current unstable entries are durable; undefined if there is nothing to confirm.
    *
-   * It names the last unstable entry, also one whose write began with an earlier Ready, because a confirmation is ignored
-   * after a change of term. Consider entries x of term 1 in flight, replaced by y of term 2 and then again by x of term 3's
-   * leader: when the write of the first x is confirmed, x looks stable, but the write of y is still on its way and will
-   * destroy it. Confirmations of an older term prove nothing, so the first one of the new term must cover what they left.
+   * The message names the last unstable entry even if an earlier Ready started its write. Confirmations from an older term are
+   * ignored, so the first confirmation of a new term must cover their entries.
+   *
+   * Ignoring them avoids an ABA problem. Suppose that entries x (term 1) are replaced by y (term 2), and then by x again (from
+   * the leader of term 3). When the first write of x completes, x looks stable, but the pending write of y will overwrite it.
    */
   #writtenMessage(ready: Ready): Message | undefined {
     const { id, term, log } = this.raft

@@ -4,21 +4,21 @@ import type { Raft } from './raft.js'
 import { broadcastHeartbeat } from './replication.js'
 import { NONE, type RaftId } from './state.js'
 
-/** Reads that may wait on one leader; past it requests are ignored and their askers ask again. */
+/** Limit on reads waiting at one leader. Further requests are ignored, and the requesters retry. */
 const MAX_WAITING_READS = 65_536
 
 interface WaitingRead {
   readonly position: number
-  /** The commit index when the request came: what must be applied before it is answered. */
+  /** The commit index when the request arrived. This index must be applied before the read is answered. */
   readonly index: number
   readonly request: Message
 }
 
 /**
- * Reads waiting for proof that this leader still leads (thesis §6.4, steps 2 and 3).
+ * Reads waiting for proof that this peer is still the leader (thesis §6.4, steps 2 and 3).
  *
- * Each request gets a position that rises within the term; heartbeats carry the last one, answers echo it. An answer so
- * confirms every read up to its position and never a later one, whatever the askers use to tell their requests apart.
+ * Each request gets a position that increases within the term. Heartbeats carry the latest position and responses echo it. A
+ * response therefore confirms exactly the reads up to its position, whatever request contexts the callers use.
  */
 export class ReadQueue {
   #position = 0
@@ -37,8 +37,8 @@ export class ReadQueue {
   }
 
   /**
-   * What heartbeats carry and answers echo: the last position and, if it counts, the number of the heartbeat, in eight bytes each,
-   * big-endian; null when there is neither.
+   * The context that heartbeats carry and responses echo: the last read position, then the heartbeat number unless it is 0. Each
+   * is eight bytes, big-endian. Null if both are 0.
    */
   heartbeatContext(beat: number): Uint8Array | null {
     const position = this.lastPosition
@@ -81,7 +81,7 @@ export class ReadQueue {
   }
 }
 
-/** A leader's treatment of a read request, its own or a follower's. */
+/** Handles a local or forwarded read request on the leader. */
 export function requestRead(raft: Raft, request: Message): void {
   if (!raft.committedInCurrentTerm()) {
     raft.reads.postpone(request)
@@ -91,7 +91,7 @@ export function requestRead(raft: Raft, request: Message): void {
   askForConfirmation(raft)
 }
 
-/** The first entry of the term is committed: requests that came before it may go on, all with one round of heartbeats. */
+/** Resumes the reads that waited for the first commit of the term. They share one heartbeat round. */
 export function releasePostponedReads(raft: Raft): void {
   const requests = raft.reads.takePostponed()
   for (const request of requests) enqueue(raft, request)

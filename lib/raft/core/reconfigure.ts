@@ -9,7 +9,7 @@ export function applyConfChange(raft: Raft, change: ConfChange): ConfState {
   return adoptConf(raft, changeConf(raft.tracker.conf, change))
 }
 
-/** Puts a configuration into force, with what follows for a leader. */
+/** Activates a configuration. A leader also re-evaluates its role, its commit index and any pending transfer. */
 export function adoptConf(raft: Raft, next: ConfState): ConfState {
   const { tracker, log } = raft
   tracker.adopt(next, log.lastIndex())
@@ -17,7 +17,7 @@ export function adoptConf(raft: Raft, next: ConfState): ConfState {
   if (raft.state !== 'StateLeader') return conf
   const self = tracker.get(raft.id)
   if (self === undefined || self.isLearner) {
-    // Thesis §4.2.2. Left to itself it would keep others from electing a leader that takes proposals.
+    // Thesis §4.2.2. A removed leader that stayed would prevent the election of a leader that accepts proposals.
     if (raft.options.stepDownOnRemoval) raft.becomeFollower(raft.term, 0)
     return conf
   }

@@ -24,7 +24,7 @@ function appendTo(raft: Raft, peer: Progress, mode: 'even-empty' | 'only-entries
   const index = peer.next - 1
   const logTerm = log.term(index)
   if (logTerm === undefined) return sendSnapshot(raft, peer)
-  // With a full window an empty append still goes out: were all messages of the window lost, nothing else would notice.
+  // Send an empty append even when the window is full. Otherwise the loss of all in-flight messages would go unnoticed.
   const throttled = peer.state === 'StateReplicate' && peer.inflights.full
   const entries = throttled ? [] : log.entriesFrom(peer.next, raft.options.maxSizePerMsg)
   if (entries.length === 0 && mode === 'only-entries') return false
@@ -35,7 +35,7 @@ function appendTo(raft: Raft, peer: Progress, mode: 'even-empty' | 'only-entries
 }
 
 function sendSnapshot(raft: Raft, peer: Progress): boolean {
-  // A snapshot is large: not to someone who may be gone.
+  // Snapshots are large, so do not send one to a peer that may be down.
   if (!peer.recentActive) return false
   const snapshot = availableSnapshot(raft)
   if (snapshot === undefined) return false
@@ -48,19 +48,22 @@ function availableSnapshot(raft: Raft): Snapshot | undefined {
   try {
     return raft.log.snapshot()
   } catch (error) {
-    // The storage is making one; the next append or heartbeat asks again.
+    // The storage is still creating a snapshot. The next append or heartbeat retries.
     if (isRaftError(error, 'ERR_SNAPSHOT_TEMPORARILY_UNAVAILABLE')) return undefined
     throw error
   }
 }
 
-/** Heartbeats to all; they carry the position of the last waiting read, so that a lost round is made up by the next, and their number, if it counts. */
+/**
+ * Sends a heartbeat to every other member, numbered if the options require it. Each heartbeat carries the position of the last
+ * waiting read, so the next round makes up for a lost one.
+ */
 export function broadcastHeartbeat(raft: Raft): void {
   const { votePromise, numberedHeartbeats } = raft.options
   const context = raft.reads.heartbeatContext(votePromise > 0 || numberedHeartbeats ? raft.lease.nextBeat() : 0)
   for (const peer of raft.tracker.members) {
     if (peer.id === raft.id) continue
-    // Not past what the peer is known to have: its log behind that may differ from ours.
+    // Cap the commit index at the peer's match index. Its later entries may differ from ours.
     const commit = Math.min(peer.match, raft.log.committed)
     raft.send('MsgHeartbeat', peer.id, { commit, context })
     peer.sentCommit = commit

@@ -3,7 +3,7 @@ import type { Message } from './messages.js'
 /** A raft id: a random integer from 1 to 2^48 - 1, never reused (thesis §4.4: a server that lost its log is a new server). */
 export type RaftId = number
 
-/** Nobody: no leader, no vote. */
+/** The id that stands for "no leader" or "no vote". */
 export const NONE: RaftId = 0
 /** Address of the local log writer when storage writes are asynchronous. */
 export const APPEND_THREAD: RaftId = -1
@@ -20,7 +20,7 @@ export interface Entry {
   readonly data: Uint8Array
 }
 
-/** What must be durable before anything that promises on it leaves: one atomic record (decision: never two writes). */
+/** State that must be durable before any message that depends on it is sent. Always written as one atomic record. */
 export interface HardState {
   readonly term: number
   readonly vote: RaftId
@@ -29,13 +29,13 @@ export interface HardState {
 
 export type RaftState = 'StateFollower' | 'StatePreCandidate' | 'StateCandidate' | 'StateLeader'
 
-/** What is lost at a restart, without harm. */
+/** Volatile state that is safe to lose on restart. */
 export interface SoftState {
   readonly lead: RaftId
   readonly raftState: RaftState
 }
 
-/** Who votes. `votersOutgoing` is not empty only in a joint configuration (thesis §4.3). */
+/** The group's membership. `votersOutgoing` is empty except in a joint configuration (thesis §4.3). */
 export interface ConfState {
   readonly voters: readonly RaftId[]
   readonly votersOutgoing: readonly RaftId[]
@@ -73,15 +73,15 @@ export interface ReadState {
 }
 
 /**
- * What the runner must do next. Order with synchronous storage: persist (one write: hard state, snapshot, then entries), send,
- * apply, advance. With asynchronous storage the same travels in MsgStorageAppend and MsgStorageApply among `messages`.
- * (A MsgStorageAppend whose term, vote and commit are all 0 brings no hard state.)
+ * The work that the runner must do next. With synchronous storage the order is: persist (hard state, snapshot and entries in one
+ * write), send, apply, advance. With asynchronous storage, `messages` carries the same work as MsgStorageAppend and
+ * MsgStorageApply. A MsgStorageAppend whose term, vote and commit are all 0 carries no hard state.
  */
 export interface Ready {
   readonly softState?: SoftState
   readonly hardState?: HardState
   readonly readStates: readonly ReadState[]
-  /** To be written to the log before `messages` that depend on them leave. */
+  /** Must be written to the log before the `messages` that depend on them are sent. */
   readonly entries: readonly Entry[]
   readonly snapshot?: Snapshot
   readonly committedEntries: readonly Entry[]

@@ -2,7 +2,7 @@ import type { ProgressState } from './progress.js'
 import type { Raft } from './raft.js'
 import type { ConfState, RaftId, RaftState } from './state.js'
 
-/** The cheap part of a status: no allocation beside itself. */
+/** The part of the status that is cheap to compute: a single flat object. */
 export interface BasicStatus {
   readonly id: RaftId
   readonly term: number
@@ -22,12 +22,12 @@ export interface ProgressStatus {
   readonly pendingSnapshot: number
   readonly recentActive: boolean
   readonly isLearner: boolean
-  /** Append messages under way. */
+  /** Number of append messages in flight. */
   readonly inflight: number
   readonly inflightFull: boolean
 }
 
-/** A read-only picture for people and for whoever watches over membership. */
+/** A read-only view for operators and for membership management. */
 export interface RaftStatus extends BasicStatus {
   readonly leadTransferee: RaftId
   readonly config: ConfState

@@ -5,20 +5,21 @@ import type { RaftId } from './state.js'
 export type SuccessionCore = Pick<RawNode, 'basicStatus' | 'status' | 'forgetLeader' | 'campaign'>
 
 /**
- * Fast failover: what a peer does when it has evidence that the leader's process is gone, rather than only hears nothing of it.
+ * Fast failover: reacts to evidence that the leader's process is dead, without waiting for an election timeout.
  *
- * It forgets the leader, so that it grants pre-votes at once, and asks for them itself when its turn comes. The rules of elections are
- * untouched: an election still takes a quorum, and voters that hear the leader refuse (thesis §4.2.3, §9.6). So who is wrong about
- * the leader, because only its own link broke, deposes nobody; the next heartbeat reminds it. A peer that has promised its leader not
- * to replace it (`votePromise`) forgets nothing and waits: evidence on one side of a link can never end a lease on the other side.
+ * The peer forgets the leader, so it grants pre-votes immediately, and campaigns when its turn comes. Election rules are
+ * unchanged: winning takes a quorum, and voters with an active leader refuse (thesis §4.2.3, §9.6). A peer whose own link broke
+ * therefore cannot depose a healthy leader, and follows it again at the next heartbeat.
+ *
+ * A peer with `votePromise` keeps its leader and waits. Evidence at one end of a link cannot end a lease at the other end.
  */
 export class Succession {
   readonly #node: SuccessionCore
-  /** The leader that was forgotten; undefined once another one was heard. */
+  /** The forgotten leader; undefined once another leader is known. */
   #lost: RaftId | undefined
-  /** The term in which our turn was told; undefined when we wait for none. */
+  /** The term in which `dead` assigned this peer a turn; undefined when no turn is pending. */
   #turnIn: number | undefined
-  /** The term in which this peer was found counting votes when its turn came. */
+  /** The term in which this peer was already a candidate when its turn came. */
   #countingIn = 0
 
   constructor(node: SuccessionCore) {
@@ -26,8 +27,9 @@ export class Succession {
   }
 
   /**
-   * This peer's process is dead; may be told again as long as it is. Returns which turn is ours to ask for votes, counted from 0: all at
-   * once would split them. Undefined when there is nobody to succeed, we may not, or we wait for our turn already.
+   * Reports that the process of `id` is dead. May be called repeatedly. Returns this peer's turn to campaign, counted from 0.
+   * Taking turns avoids a split vote. Undefined if there is no leader to replace, this peer may not campaign, or a turn is
+   * already pending.
    */
   dead(id: RaftId): number | undefined {
     const { id: self, lead, term } = this.#node.basicStatus()
@@ -47,7 +49,7 @@ export class Succession {
     return turn
   }
 
-  /** The turn that `dead` told has come: asks for votes, unless a leader was heard or somebody else has asked meanwhile. */
+  /** Call when the turn returned by `dead` has come. Campaigns unless a leader appeared or the term changed meanwhile. */
   turn(): void {
     const { lead, raftState, term } = this.#node.basicStatus()
     const isOurs = this.#turnIn === term && lead === 0
@@ -55,7 +57,7 @@ export class Succession {
     if (!isOurs) return
     const wasCounting = this.#countingIn === term
     this.#countingIn = raftState === 'StateCandidate' ? term : 0
-    // Votes that were split stay so: whoever still counts them at its next turn asks again.
+    // A peer that is still a candidate at its second turn has a split vote, so it campaigns again.
     if (raftState !== 'StateCandidate' || wasCounting) this.#node.campaign()
   }
 }

@@ -4,8 +4,8 @@ import { sendAppend } from './replication.js'
 import { NONE } from './state.js'
 
 /**
- * Begins to hand leadership to a peer: first it gets the whole log, then it is told to campaign at once (thesis §3.10).
- * Proposals are refused meanwhile; after an election timeout the leader gives up and goes on leading.
+ * Starts a leadership transfer: brings the peer's log up to date, then sends MsgTimeoutNow (thesis §3.10). Proposals are refused
+ * meanwhile. After an election timeout the leader aborts the transfer and keeps leading.
  */
 export function startTransfer(raft: Raft, peer: Progress): void {
   if (peer.isLearner || peer.id === raft.leadTransferee) return
@@ -17,7 +17,7 @@ export function startTransfer(raft: Raft, peer: Progress): void {
   else sendAppend(raft, peer)
 }
 
-/** The peer has acknowledged more: if it is the successor and has everything, it may go. */
+/** Call after an acknowledgement. Sends MsgTimeoutNow if the peer is the transferee and has the whole log. */
 export function continueTransfer(raft: Raft, peer: Progress): void {
   if (peer.id === raft.leadTransferee && peer.match === raft.log.lastIndex()) sendTimeoutNow(raft, peer)
 }

@@ -2,8 +2,8 @@ import { assert } from '../../base/assert.js'
 import type { Entry, Snapshot } from './state.js'
 
 /**
- * What the log holds that storage has not confirmed: perhaps a snapshot, then entries from `offset` on.
- * A prefix of it may be in progress: handed out for writing, not yet known to be durable.
+ * The part of the log that storage has not confirmed: an optional snapshot, then the entries from `offset` on. A prefix may be
+ * "in progress", which means handed out for writing but not yet known to be durable.
  */
 export class Unstable {
   snapshot: Snapshot | null = null
@@ -28,13 +28,13 @@ export class Unstable {
     return this.snapshot?.index
   }
 
-  /** Undefined when the answer is not here. */
+  /** Undefined if `index` is neither an unstable entry nor the unstable snapshot. */
   term(index: number): number | undefined {
     if (index >= this.offset) return this.#entries[index - this.offset]?.term
     return this.snapshot?.index === index ? this.snapshot.term : undefined
   }
 
-  /** Entries [lo, hi), which must be here. */
+  /** Entries [lo, hi), which must all be unstable. */
   slice(lo: number, hi: number): readonly Entry[] {
     assert(this.offset <= lo && lo <= hi && hi <= this.offset + this.#entries.length, 'a slice lies within the unstable entries')
     return this.#entries.slice(lo - this.offset, hi - this.offset)
@@ -53,15 +53,15 @@ export class Unstable {
     return this.#snapshotInProgress ? null : this.snapshot
   }
 
-  /** Everything here has now been handed out for writing. */
+  /** Marks all current entries and the snapshot as handed out for writing. */
   acceptInProgress(): void {
     this.#offsetInProgress = this.offset + this.#entries.length
     if (this.snapshot !== null) this.#snapshotInProgress = true
   }
 
   /**
-   * Entries up to `index` are durable, if the one there is still of `term`: it may have been replaced while the write
-   * was under way, and then the write says nothing about its successor.
+   * Marks entries up to `index` as durable, provided that the entry there still has `term`. If the entry was replaced during the
+   * write, its replacement is not durable yet.
    */
   stableTo(index: number, term: number): void {
     if (index < this.offset || this.term(index) !== term) return

@@ -1,8 +1,8 @@
 /**
- * raft/runner: carries out. Steps the core against disk, clock and transport, and hands results to whoever proposed.
+ * raft/runner: runs the core against disk, clock and transport, and returns results to proposers.
  *
  * May import: base, wire, raft/core, raft/wal. Must never know: what entries mean, how links work, who is alive.
- * Source: Ongaro 2014 §3.8, §4, §5, §6.3, §6.4, §10.2.1; the ordering rules that field bugs taught are in ../README.md.
+ * Source: Ongaro 2014 §3.8, §4, §5, §6.3, §6.4, §10.2.1. The ordering rules are in ../README.md.
  * @module
  */
 export type { ConfChange, ConfState, RaftId } from '../core/index.js'

@@ -2,14 +2,14 @@ import { type MemoryStorage, RawNode } from '../core/index.js'
 import type { ResolvedRunnerOptions } from './options.js'
 
 /**
- * For how long electionTicks ticks last at least. The first may come at once; and one may come late, the next in time, when the
- * event loop was busy between a timer and its turn (see Ticker). Otherwise timers never run early.
+ * The minimum duration of `electionTicks` ticks. One period is deducted because the first tick may fire immediately. Another is
+ * deducted because a busy event loop can make one tick late and the next on time (see Ticker).
  */
 function promiseMs({ electionTicks, tickMs }: ResolvedRunnerOptions): number {
   return (electionTicks - 2) * tickMs
 }
 
-/** The core as every runner wants it: pre-vote, check-quorum, step-down on removal, the log written beside replication. */
+/** Creates the core with the runner's fixed settings: pre-vote, check-quorum, step-down on removal and asynchronous writes. */
 export function makeCore(options: ResolvedRunnerOptions, storage: MemoryStorage): RawNode {
   return new RawNode({
     id: options.id,

@@ -13,7 +13,7 @@ import type { Ticker } from './elections/ticker.js'
 import type { Applier } from './requests/applier.js'
 import type { Proposals } from './requests/proposals.js'
 import type { Reader } from './requests/reader.js'
-import type { News } from './role-events.js'
+import type { RaftEvents } from './role-events.js'
 import type { OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import type { Snapshotter } from './snapshots/snapshotter.js'
 import type { Contacts } from './status.js'
@@ -24,9 +24,9 @@ import type { RoundTrips } from './wire/round-trips.js'
 
 type ByPeer = Readonly<Record<string, number>>
 
-/** Where this peer stands, and counts and summaries since it was opened. Summaries are in the unit that their name ends with. */
+/** This peer's current gauges, and its counters and summaries since it was opened. A summary's name ends with its unit. */
 export interface RaftRunnerMetrics {
-  /** 1 or 0, like the next. */
+  /** 1 or 0, as is `hasLeader`. */
   readonly isLeader: number
   readonly hasLeader: number
   readonly term: number
@@ -35,29 +35,29 @@ export interface RaftRunnerMetrics {
   readonly lastIndex: number
   readonly voters: number
   readonly learners: number
-  /** Since this peer last heard of its leader; 0 on the leader itself, and while none is known. */
+  /** Time since the last message from the leader; 0 on the leader itself or when no leader is known. */
   readonly leaderContactSeconds: number
   readonly leaderChanges: number
-  /** Elections, and questions whether one could be won, that this peer began. */
+  /** Elections and pre-votes that this peer started. */
   readonly campaigns: number
   readonly leadershipsWon: number
-  /** Leaderships that ended while this peer lived: a higher term, or no quorum any more. */
+  /** Times this peer stepped down, because of a higher term or a lost quorum. */
   readonly leadershipsLost: number
-  /** By how much ticks came later than they were due: the event loop was busy, or the process asleep. */
+  /** How late ticks fired because the event loop was busy or the process was suspended. */
   readonly eventLoopLagSeconds: Summary
   readonly ticksMissed: number
-  /** Commands and changes of members asked of this peer; each ends as one of the next three. */
+  /** Commands and membership changes proposed here. Each ends as committed, refused or unknown. */
   readonly proposals: number
   readonly proposalsCommitted: number
-  /** Definitely not done, and the caller was told. */
+  /** Proposals that definitely did not take effect. */
   readonly proposalsRefused: number
   readonly proposalsUnknown: number
-  /** Waiting for their result now. */
+  /** Proposals currently waiting for their result. */
   readonly pendingProposals: number
-  /** From the call to the result, of those that were committed. */
+  /** Time from call to result, for committed proposals. */
   readonly commitSeconds: Summary
   readonly readyBatches: number
-  /** Of those Readys that had entries to write: how many, and their bytes. */
+  /** Entries and bytes per Ready, counting only Readys with entries to write. */
   readonly readyEntries: Summary
   readonly readyBytes: Summary
   /** Writes to the log, each with one sync. */
@@ -67,11 +67,11 @@ export interface RaftRunnerMetrics {
   readonly entriesPerFsync: number
   readonly bytesWritten: number
   readonly walSegments: number
-  /** Slices of applying that applied something, and the entries of all. */
+  /** Duration of each time slice that applied entries. */
   readonly applySeconds: Summary
   readonly entriesApplied: number
   readonly readsConfirmed: number
-  /** Reads that the leader answered without asking anybody. */
+  /** Reads that the leader served from its lease. */
   readonly readsByLease: number
   readonly pendingReads: number
   readonly framesSent: number
@@ -79,32 +79,32 @@ export interface RaftRunnerMetrics {
   /** Frames that the transport did not take. */
   readonly framesRefused: number
   readonly framesReceived: number
-  /** Frames that were not read: malformed, or one of the next two. */
+  /** Frames that were malformed, from another cluster or of another version. */
   readonly framesDropped: number
   readonly framesOfOtherCluster: number
   readonly framesOfOtherVersion: number
-  /** Messages that were not for us, not from whom they said, or made no sense to the core. */
+  /** Messages that were misaddressed, named the wrong sender or were invalid. */
   readonly messagesDropped: number
   readonly snapshotsTaken: number
   readonly snapshotsFailed: number
-  /** Files of ours that were found damaged when they were to be sent; a new snapshot takes the place of each. */
+  /** Local snapshot files found damaged while sending. Each is replaced by a new snapshot. */
   readonly snapshotsDamaged: number
   readonly snapshotsSent: number
   readonly snapshotsInstalled: number
-  /** From the captured state to the durable file, and from a received file to the state it holds; the file's way here is not in it. */
+  /** Time to write a snapshot durably and, below, to restore a received one. Transfer time is excluded. */
   readonly snapshotSeconds: Summary
   readonly snapshotInstallSeconds: Summary
-  /** Applied changes of members, and the learners that became voters by them. */
+  /** Applied membership changes. */
   readonly confChanges: number
   readonly learnersPromoted: number
-  /** What a leader knows of the others, by raft id; empty elsewhere. Entries of its log that each is not known to have. */
+  /** Entries that each follower has not acknowledged. All `peer…` metrics are keyed by raft id and empty except on the leader. */
   readonly peerLagEntries: ByPeer
   readonly peerMatchIndex: ByPeer
   readonly peerNextIndex: ByPeer
   /** 0: probing, 1: replicating, 2: needs a snapshot. */
   readonly peerState: ByPeer
   readonly peerInflightMessages: ByPeer
-  /** From a heartbeat to its answer, smoothed; only of those that answered in this term. */
+  /** Smoothed heartbeat round-trip time of the followers that responded in this term. */
   readonly peerRoundTripSeconds: ByPeer
 }
 
@@ -152,7 +152,7 @@ export class RunnerCounts {
   }
 }
 
-/** The parts of a runner that count. */
+/** The runner components that supply metrics. */
 export interface Counted {
   readonly node: RawNode
   readonly nowMs: number
@@ -169,7 +169,7 @@ export interface Counted {
   readonly outgoing: OutgoingSnapshots
   readonly inbox: Inbox
   readonly snapshotter: Snapshotter
-  readonly news: News
+  readonly events: RaftEvents
   readonly counts: RunnerCounts
 }
 
@@ -189,7 +189,7 @@ export function metricsOf(parts: Counted): RaftRunnerMetrics {
     voters: applier.conf.voters.length,
     learners: applier.conf.learners.length,
     leaderContactSeconds: heardAtMs === undefined ? 0 : (nowMs - heardAtMs) / 1_000,
-    leaderChanges: parts.news.leaderChanges,
+    leaderChanges: parts.events.leaderChanges,
     campaigns: counts.campaigns,
     leadershipsWon: counts.leadershipsWon,
     leadershipsLost: counts.leadershipsLost,

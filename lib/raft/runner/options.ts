@@ -23,16 +23,16 @@ export interface RaftRunnerOptions {
   /** Ticks without a leader before asking for votes, from 3; each wait is drawn from [n, 2n). Default 10. */
   readonly electionTicks?: number
   /**
-   * Entries applied between snapshots at most; each wait is drawn from three quarters of it on, so that the peers do not all take
-   * one at the same entry. Default 10,000. A state over 1 MiB is written less often: when the log grew by a quarter of
-   * it since, or by `snapshotEveryBytes`. While one is on its way to a peer, none is taken for as long as memory allows.
+   * Maximum entries applied between snapshots. Default 10,000. Each interval is drawn from 75% to 100% of this value, so that
+   * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by a quarter of the state's size or
+   * by `snapshotEveryBytes`. While a snapshot is being sent, new ones are postponed as long as memory allows.
    */
   readonly snapshotEveryEntries?: number
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
   readonly snapshotEveryBytes?: number
-  /** Bytes per second at which snapshots leave, all peers together: heartbeats and writes need the same disks, links and processors. Default 16 MiB. */
+  /** Total send rate of snapshots in bytes per second, limited to leave capacity for heartbeats and writes. Default 16 MiB. */
   readonly snapshotBytesPerSecond?: number
-  /** Entries kept in memory behind a snapshot, so that a peer a little behind needs no snapshot; at most 16 MiB of them. Default 2,000. */
+  /** Entries kept in memory from before a snapshot, up to 16 MiB, so that a slightly lagging peer can catch up. Default 2,000. */
   readonly trailingEntries?: number
   /** Bytes of one proposal; more is refused with ERR_SKEIN_TOO_LARGE. Default 1.5 MiB. */
   readonly maxEntryBytes?: number
@@ -43,10 +43,12 @@ export interface RaftRunnerOptions {
   /** Reads waiting for confirmation; more are refused with ERR_SKEIN_BUSY. Default 10,000. */
   readonly maxPendingReads?: number
   /**
-   * Peers promise their leader not to vote for another for electionTicks - 2 ticks, so that it may answer reads by itself for nine
-   * tenths of that time; and for electionTicks ticks after they start. The price: the death of a leader is noticed by its silence
-   * only. Promises travel with the answers to heartbeats, so peers with and without them may be mixed and only those with them count.
-   * To switch it off again, a peer must be down for an election timeout. Default false.
+   * Enables lease reads. Followers promise not to vote for another peer for electionTicks - 2 ticks, and the leader serves reads
+   * locally for 90% of that time. Peers also abstain for electionTicks ticks after starting. The cost is that a dead leader is
+   * detected only by timeout.
+   *
+   * Promises travel in heartbeat responses, so peers with and without this option can be mixed. Only peers with it count towards
+   * a lease. To disable the option, keep the peer stopped for an election timeout. Default false.
    */
   readonly leaseReads?: boolean
   /** Bytes after which the log starts a new file. Default 64 MiB. */
@@ -102,7 +104,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   return Object.freeze(resolved)
 }
 
-/** What the objects among the options must be able to do. */
+/** The methods that each object-valued option must have. */
 const parts = {
   stateMachine: ['apply', 'applied', 'snapshot', 'restore'],
   transport: ['send'],

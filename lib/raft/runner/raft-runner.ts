@@ -34,7 +34,7 @@ import { Proposals, type ProposeOptions, type WaitOptions } from './requests/pro
 import { Proposer } from './requests/proposer.js'
 import { Reader } from './requests/reader.js'
 import { confChangeRefused, notAVoter, notLeader, stopped } from './requests/refusals.js'
-import { News, type RaftEvent, roleOf } from './role-events.js'
+import { type RaftEvent, RaftEvents, roleOf } from './role-events.js'
 import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import { Snapshotter } from './snapshots/snapshotter.js'
@@ -47,14 +47,13 @@ import { RoundTrips } from './wire/round-trips.js'
 const debug = createDebug('skein:raft')
 /** Applying yields after this long, so that heartbeats are not late. */
 const sliceMs = 8
-/** A peer that takes a snapshot in may say nothing for so long, and the log behind it is kept for it. */
+/** How long a peer may stay silent while installing a snapshot before the leader stops retaining the log for it. */
 const silentInstallMs = 60_000
 
 type Phase = 'opened' | 'running' | 'stopping' | 'stopped' | 'failed'
 
 /**
- * One raft peer in the world: steps the core, and carries out what it says in the order the thesis asks for.
- *
+ * Runs one raft peer: steps the core and carries out its effects in the order that the thesis requires.
  * @see Ongaro 2014 §3, §5, §6.4, §10.2.1 (the leader's disk write runs beside replication)
  */
 export class RaftRunner implements AsyncDisposable {
@@ -76,11 +75,11 @@ export class RaftRunner implements AsyncDisposable {
   readonly #proposals: Proposals
   readonly #proposer: Proposer
   readonly #reader: Reader
-  readonly #news: News
+  readonly #events: RaftEvents
   readonly #contacts = new Contacts()
   readonly #roundTrips = new RoundTrips()
   readonly #ended = deferred<unknown>()
-  /** What was taken off the end of the log when it was opened: a write that was cut short and never acknowledged. */
+  /** The torn, unacknowledged write that was truncated from the log at startup, if any. */
   readonly repaired: Repair | undefined
   #phase: Phase = 'opened'
   #failure: unknown
@@ -95,7 +94,7 @@ export class RaftRunner implements AsyncDisposable {
     this.repaired = repaired
     this.#storage = loadStorage(contents)
     this.#node = makeCore(options, this.#storage)
-    this.#news = new News(options.id)
+    this.#events = new RaftEvents(options.id)
     this.#inbox = new Inbox(options, this.#node)
     this.#proposals = new Proposals(options.clock)
     this.#proposer = new Proposer(this.#node, options, this.#proposals)
@@ -202,7 +201,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.#ended.promise
   }
 
-  /** Begins to tick and to answer. What is known to be committed is applied from here on. */
+  /** Starts ticking, handling messages and applying committed entries. */
   start(): void {
     assert(this.#phase === 'opened', 'a runner starts once')
     this.#phase = 'running'
@@ -210,7 +209,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#takeTurn()
   }
 
-  /** Waits for the write under way, tells waiters that their outcome is unknown, closes the log. Any number of times. */
+  /** Waits for the current write, rejects pending proposals with an unknown outcome and closes the log. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#shutDown()
     return this.#stopped
@@ -253,8 +252,7 @@ export class RaftRunner implements AsyncDisposable {
   }
 
   /**
-   * Looks at the state machine in the same turn in which it is certain that no other leader can have been elected: on the leader
-   * without asking anybody, while a quorum is bound by its promises; elsewhere, and when in doubt, as after `read`.
+   * Calls `look` in the same turn in which the leader's lease is verified. Without a valid lease, calls `look` after `read`.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (without `leaseReads`), those of `read`, or what `look` throws
    * @see Ongaro 2014 §6.4.1
    */
@@ -263,7 +261,7 @@ export class RaftRunner implements AsyncDisposable {
     return await this.#reader.lookByLease(look, o)
   }
 
-  /** The same as `read`, under the name the field gives it. */
+  /** An alias of `read`. */
   barrier(o?: WaitOptions): Promise<void> {
     return this.read(o)
   }
@@ -338,17 +336,17 @@ export class RaftRunner implements AsyncDisposable {
     this.#wake()
   }
 
-  /** Whether this member was heard within an election timeout, as this peer's ticks count it; a peer always hears itself. */
+  /** Whether this member sent a message within the last election timeout, counted in ticks. Always true for this peer. */
   hears(id: RaftId): boolean {
     return id === this.#options.id || this.#contacts.isHeard(id, this.#options.electionTicks)
   }
 
-  /** When this member was last heard, by this peer's clock; undefined if it never was. */
+  /** When this member's last message arrived, on this peer's clock; undefined if none has. */
   heardAtMs(id: RaftId): number | undefined {
     return this.#contacts.heardAtMs(id)
   }
 
-  /** What this peer is, and who leads: of `status` what is asked for every message. */
+  /** The role and leader from `status`. Cheap enough to call for every message. */
   leadership(): Pick<RaftRunnerStatus, 'role' | 'leader'> {
     const status = this.#node.basicStatus()
     return { role: roleOf(status), leader: status.lead }
@@ -360,11 +358,11 @@ export class RaftRunner implements AsyncDisposable {
   }
 
   /**
-   * News of leadership and members, in order; returns how to stop listening. That this peer leads is news only once it
-   * has applied an entry of its own term. A listener that throws stops the runner.
+   * Reports leadership and membership events in order, and returns an unsubscribe function. This peer is reported as leader only
+   * after applying an entry of its own term. A listener that throws stops the runner.
    */
   observe(listener: (event: RaftEvent) => void): () => void {
-    return this.#news.observe(listener)
+    return this.#events.observe(listener)
   }
 
   metrics(): RaftRunnerMetrics {
@@ -385,13 +383,13 @@ export class RaftRunner implements AsyncDisposable {
       inbox: this.#inbox,
       snapshotter: this.#snapshotter,
       counts: this.#counts,
-      news: this.#news,
+      events: this.#events,
     })
   }
 
   // --- the loop
 
-  /** A turn comes once what is in the sockets was read: messages of one poll share frames, writes and syncs. */
+  /** Schedules a turn after the poll phase, so that messages received together share frames, writes and syncs. */
   #wake(): void {
     if (this.#phase !== 'running' || this.#turn !== undefined) return
     this.#turn = setImmediate(() => {
@@ -400,7 +398,7 @@ export class RaftRunner implements AsyncDisposable {
     })
   }
 
-  /** Everything the core wants done, in its order: writes begin, messages leave, committed entries are applied. */
+  /** Carries out the core's pending work: sends messages, starts writes and applies committed entries. */
   #takeTurn(): void {
     if (this.#phase !== 'running') return
     const untilMs = this.#options.clock.now() + sliceMs
@@ -410,20 +408,20 @@ export class RaftRunner implements AsyncDisposable {
         this.#proposer.flush()
         this.#reader.ask()
         while (this.#node.hasReady()) this.#route(this.#node.ready())
-        // First to the followers: their writes are on the way of every answer, this peer's own runs beside them (thesis §10.2.1).
+        // Send to the followers first. Their writes are on the critical path, and ours runs in parallel (thesis §10.2.1).
         this.#outbox.flush()
         this.#appender.kick()
         hasMore = this.#applier.run(untilMs)
         this.#reader.applied()
         this.#campaignIfAlone()
-        this.#news.look(this.#node.basicStatus(), this.#applier.appliedTerm)
+        this.#events.look(this.#node.basicStatus(), this.#applier.appliedTerm)
         this.#snapshotter.startIfDue()
       } while (this.#node.hasReady() && !hasMore && this.#options.clock.now() < untilMs)
       if (hasMore || this.#node.hasReady()) this.#wake()
     })
   }
 
-  /** Once after the start, as soon as this peer knows its configuration: an election timeout is for hearing from other voters. */
+  /** Lets a sole voter campaign without waiting for an election timeout. Checked once, when the configuration becomes known. */
   #campaignIfAlone(): void {
     if (this.#knowsVoters) return
     const isAlone = this.#node.votesAlone()
@@ -455,7 +453,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#node.reportSnapshot(to, false)
   }
 
-  /** Waiters hear of lost leadership before anything of the new leader is applied at their index. */
+  /** Fails pending proposals on loss of leadership, before the new leader's entries can be applied at their indexes. */
   #softStateChanged(raftState: BasicStatus['raftState']): void {
     this.#counts.nowIs(raftState)
     if (raftState !== 'StateLeader') {
@@ -472,7 +470,7 @@ export class RaftRunner implements AsyncDisposable {
     }
   }
 
-  /** Whatever the core does not mean as an answer is a bug or worse: this peer ends. */
+  /** Stops this peer if `act` throws, because an unhandled error from the core means a bug or corruption. */
   #guard(act: () => void): void {
     try {
       act()
@@ -502,18 +500,19 @@ export class RaftRunner implements AsyncDisposable {
     try {
       conf = this.#node.applyConfChange(decodeConfChange(entry), entry.index)
     } catch (error) {
-      // Illegal on one peer is illegal on all: nobody's configuration changes.
+      // Every peer rejects the same illegal change, so all configurations stay equal.
       if (!(error instanceof RaftError) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
       this.#proposals.refuse(entry.index, confChangeRefused(messageOf(error)))
       return this.#applier.conf
     }
     this.#counts.reconfigured(this.#applier.conf, conf)
     const tell = (): void => this.#proposals.resolve(entry.index, entry.term, conf)
-    // Who is no voter any more loses its leadership in this turn, and whoever waits with it; and has nothing to remember.
+    // A remaining voter replies once the commit index is durable. A former voter does not need that index, and must reply now
+    // because stepping down in this turn fails its pending proposals.
     if (conf.voters.includes(this.#options.id)) void this.#appender.committed().then(tell)
     else tell()
     this.#outgoing.keepTo(conf)
-    this.#news.tell({ type: 'conf', conf })
+    this.#events.tell({ type: 'conf', conf })
     return conf
   }
 
@@ -525,7 +524,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#snapshotter.installed(index)
     this.#counts.snapshotsInstalled++
     this.#counts.installSeconds.add((clock.now() - beganMs) / 1_000)
-    if (this.#phase === 'running') this.#news.tell({ type: 'conf', conf: confState })
+    if (this.#phase === 'running') this.#events.tell({ type: 'conf', conf: confState })
   }
 
   #snapshotStored(message: Message): void {
@@ -557,7 +556,7 @@ export class RaftRunner implements AsyncDisposable {
     }
   }
 
-  // --- who may ask for what
+  // --- quorum and preconditions
 
   get #electionMs(): number {
     return this.#options.electionTicks * this.#options.tickMs
@@ -571,9 +570,9 @@ export class RaftRunner implements AsyncDisposable {
     if (this.#phase !== 'running') throw stopped(this.#failure)
   }
 
-  // --- the end
+  // --- shutdown
 
-  /** An error of the disk or a bug: this peer says nothing more, so it promises nothing it cannot keep, and never campaigns. */
+  /** Handles a disk error or a bug. The peer stops sending, so it neither acknowledges unsafe state nor campaigns. */
   #fail(error: unknown): void {
     if (this.#phase === 'stopped' || this.#phase === 'failed') return
     debug('%d: failed: %s', this.#options.id, messageOf(error))

@@ -5,7 +5,7 @@ const debug = createDebug('skein:raft')
 
 export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
 
-/** News for whoever acts on leadership and membership, in order. */
+/** A change of leadership or membership. */
 export type RaftEvent =
   | { readonly type: 'role'; readonly role: RaftRole; readonly term: number; readonly leader: RaftId }
   | { readonly type: 'conf'; readonly conf: ConfState }
@@ -21,10 +21,10 @@ export function roleOf({ raftState }: Pick<BasicStatus, 'raftState'>): RaftRole 
   return roles[raftState]
 }
 
-/** Tells who listens, in order. A listener that throws is its caller's trouble. */
-export class News {
+/** Delivers events to listeners in order. A listener's exception propagates to the caller. */
+export class RaftEvents {
   readonly #id: RaftId
-  readonly #roles = new RoleNews()
+  readonly #roles = new RoleChanges()
   readonly #listeners = new Set<(event: RaftEvent) => void>()
   leaderChanges = 0
 
@@ -37,7 +37,7 @@ export class News {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Looks whether the role is news. */
+  /** Emits an event if the role, term or leader changed. */
   look(status: BasicStatus, appliedTerm: number): void {
     const event = this.#roles.next(status, appliedTerm)
     if (event === undefined) return
@@ -51,8 +51,8 @@ export class News {
   }
 }
 
-/** Says what changed, once. A leader is news only when it has applied an entry of its own term: before, it may act on old state. */
-class RoleNews {
+/** Reports each role change once. A leader must first apply an entry of its own term, or it could act on stale state. */
+class RoleChanges {
   #role: RaftRole = 'follower'
   #term = 0
   #leader: RaftId = 0

@@ -1,19 +1,19 @@
 /**
- * What the log is for: a deterministic machine that every peer feeds with the same entries in the same order.
- * The runner does not know what entries mean; whoever does implements this.
+ * The deterministic state machine to which every peer applies the same entries in the same order. Entries are opaque to the
+ * runner.
  */
 export interface StateMachine {
   /** Index of the last entry already reflected when the machine was opened from its own disk; 0 when new. Entries up to it are not applied again. */
   readonly appliedIndex: number
   /**
-   * Index of an entry that the machine had applied in an earlier life, 0 if it does not know one. A machine that says this is given every entry
-   * known to be committed before the runner opens. Without it, entries are applied from the start of the runner on.
+   * An index that the machine had applied before the restart, or 0 if unknown. If set, all entries known to be committed are
+   * applied during `open`. Otherwise applying begins at `start`.
    */
   readonly reachedIndex?: number | undefined
   /**
-   * Synchronous and deterministic: no clock, no chance. The result goes to the proposer on this peer. One call per
-   * committed entry with data, in order. An error it throws stops this peer: the others may have gone on.
-   * @param data A view into memory the log shares with other entries: to be copied by whoever keeps it, changed by nobody.
+   * Called once per committed entry with data, in order. Must be synchronous and deterministic. The result goes to the local
+   * proposer. Throwing stops this peer, because other peers may have applied the entry.
+   * @param data A view into memory shared with other entries. Copy it to keep it, and never modify it.
    */
   apply(data: Uint8Array, at: EntryPosition): unknown
   /** Called after each batch of entries (also of entries without data), so that the machine can persist and notify. */

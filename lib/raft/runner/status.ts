@@ -5,13 +5,13 @@ import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
 export interface QuorumStatus {
   readonly voters: number
-  /** Voters this peer heard from within an election timeout, itself included. A follower hears only its leader. */
+  /** Voters that sent a message within an election timeout, plus this peer. A follower receives messages only from its leader. */
   readonly reachable: number
-  /** The voters among `reachable`: heard within the last election timeout. (Raft's own activity flags are cleared at each check of the quorum.) */
+  /** The ids counted in `reachable`. The core's activity flags are not used, because each quorum check clears them. */
   readonly answering: readonly RaftId[]
 }
 
-/** A picture of one peer, for people and for whoever watches over membership. */
+/** The status of one peer, for operators and for membership management. */
 export interface RaftRunnerStatus {
   readonly id: RaftId
   readonly term: number
@@ -52,8 +52,8 @@ export function runnerStatusOf(
 }
 
 /**
- * When each peer was last heard: in milliseconds of this process, to be shown, and in its ticks, by which silence is judged.
- * While this process stood still no tick passed, and nobody was silent.
+ * When each peer's last message arrived. Milliseconds are for display, and ticks decide reachability. No ticks pass while this
+ * process is stalled, so a stall does not make other peers look silent.
  */
 export class Contacts {
   readonly #heard = new Map<RaftId, { readonly atMs: number; readonly atTick: number }>()
@@ -67,7 +67,7 @@ export class Contacts {
     this.#heard.set(id, { atMs: nowMs, atTick: this.#ticks })
   }
 
-  /** Undefined if it was never heard. */
+  /** Undefined if the peer has sent nothing yet. */
   heardAtMs(id: RaftId): number | undefined {
     return this.#heard.get(id)?.atMs
   }

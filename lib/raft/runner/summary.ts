@@ -1,4 +1,4 @@
-/** How many there were, what they come to, and the largest; of seconds, entries or bytes, as the name of the metric says. */
+/** Count, sum and maximum of a series. The metric's name gives the unit. */
 export type Summary = Readonly<Record<'count' | 'sum' | 'max', number>>
 
 /** Collects a summary since the runner was opened. */

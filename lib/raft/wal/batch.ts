@@ -1,4 +1,4 @@
-/** What one write to the log says, and its bytes. */
+/** The contents of one log write, and their encoding. */
 import { badMessage } from '../../wire/index.js'
 import type { ConfState, Entry, HardState } from '../core/state.js'
 import { confStateMaxBytes, entriesMaxBytes, packConfState, packEntries, unpackConfState, unpackEntries } from './entry-codec.js'
@@ -11,10 +11,7 @@ export interface SnapshotMeta {
   readonly confState: ConfState
 }
 
-/**
- * `taken`: this peer's own; the log after it stands. `installed`: the leader's; the log before and after it is
- * replaced.
- */
+/** `taken` marks a local snapshot and keeps later entries. `installed` marks a leader's snapshot and replaces the whole log. */
 export interface SnapshotMark extends SnapshotMeta {
   readonly kind: 'taken' | 'installed'
 }
@@ -33,7 +30,7 @@ export type RecordBody = { readonly type: 'batches'; readonly batches: readonly 
 const batchesTag = 1
 const sealTag = 2
 
-/** @param scratch For bytes that are needed only until the next */
+/** @param scratch A reusable buffer. The result is then valid only until the buffer's next use. */
 export function encodeBatches(batches: readonly WalBatch[], scratch?: Scratch): Uint8Array {
   let maxBytes = 3 * scalarMaxBytes
   for (const batch of batches) maxBytes += batchMaxBytes(batch)

@@ -1,9 +1,9 @@
 /**
- * Entries and configurations as bytes, and back with suspicion. The log's records and the frames between peers are both built from
- * these; lists, because a message has hundreds of entries and keys would double them.
+ * Encodes and validates entries and configurations for log records and network frames. Uses arrays, because map keys would double
+ * the size of a message with hundreds of entries.
  *
- * What an entry looks like in the log is what it looks like in a frame, so it is encoded once: the leader's first frame is copied
- * into the other frames and into its log, and a follower's log takes the bytes that came.
+ * Log and frames share the encoding, so an entry is encoded once. The leader copies the bytes of its first frame into other
+ * frames and its log. A follower logs the bytes that it received.
  */
 import { badMessage } from '../../wire/index.js'
 import type { ConfState, Entry, EntryType, RaftId } from '../core/state.js'
@@ -11,12 +11,12 @@ import { type Packer, scalarMaxBytes, type Unpacker } from './msgpack.js'
 
 const entryTypes: readonly EntryType[] = ['EntryNormal', 'EntryConfChange', 'EntryConfChangeV2']
 const noData = new Uint8Array(0)
-/** More peers than this in one configuration is nonsense. */
+/** A configuration with more peers is refused as malformed. */
 const peersMax = 10_000
-/** Beside its data: the head of the list, type, term, index, the head of the data. */
+/** Maximum overhead of an entry: list header, type, term, index and data header. */
 const entryHeadMaxBytes = 2 + 2 * scalarMaxBytes + 5
 
-/** Entries that follow one another in the log, and their bytes: as in a list, without its head. */
+/** Consecutive entries and their encoded bytes, without a list header. */
 interface PackedRun {
   readonly first: Entry
   readonly last: Entry
@@ -25,9 +25,8 @@ interface PackedRun {
 }
 
 /**
- * The last few runs packed or unpacked in this process, in a ring. Entries never change, and logs that share an entry are the same
- * up to it (log matching, thesis §3.5): a run with the same first and last entry, and as many of them, has the same bytes.
- * (Not a WeakMap: what it holds outlives every scavenge, and would only go with a full collection.)
+ * A ring that caches recently encoded or decoded runs. Entries are immutable, so by log matching (thesis §3.5) runs with the same
+ * first entry, last entry and length have the same bytes. A WeakMap would retain its values until a full garbage collection.
  */
 const runs: (PackedRun | undefined)[] = new Array<undefined>(16).fill(undefined)
 const runMaxBytes = 256 * 1024
@@ -53,7 +52,7 @@ export function entriesMaxBytes(entries: readonly Entry[]): number {
 
 export function packEntries(packer: Packer, entries: readonly Entry[]): void {
   packer.list(entries.length)
-  /** First of the entries that nobody packed before, and where they begin. */
+  /** The first entry of the current uncached run, and its byte offset. */
   let fresh = 0
   let start = packer.sizeBytes
   for (let at = 0; at < entries.length; ) {

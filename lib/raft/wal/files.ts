@@ -1,6 +1,6 @@
 /**
- * The few file operations the log needs. Three bodies: `nodeFiles` (the real disk), `MemoryFiles` (a peer
- * without a disk), and a faulty one in the tests that loses what was not synced.
+ * The file operations that the log needs. Implemented by `nodeFiles`, by `MemoryFiles`, and by a test disk that loses unsynced
+ * data.
  */
 import { constants, write } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
@@ -9,13 +9,13 @@ import { lockDir } from './lock.js'
 
 /** One open file. Positions and sizes in bytes. */
 export interface WalFile {
-  /** Writes all of `bytes`, which may change once it resolved; durable only after `sync`. */
+  /** Writes all of `bytes`, which may be reused once the call resolves. The data is durable only after `sync`. */
   write(bytes: Uint8Array, position: number): Promise<void>
-  /** Writes all of `bytes` and resolves when they are durable: one call where that is cheaper. Of earlier writes it says nothing. */
+  /** Writes and syncs `bytes` in one call, where that is cheaper. Does not make earlier writes durable. */
   writeDurably?(bytes: Uint8Array, position: number): Promise<void>
   /** Up to `sizeBytes` bytes; fewer only at the end of the file. */
   read(position: number, sizeBytes: number): Promise<Uint8Array>
-  /** As `read`, into the caller's bytes; how many there were. For whoever reads much and often: large arrays are work for the collector. */
+  /** Reads into `target` and returns the byte count. Saves frequent readers from allocating large buffers. */
   readInto?(target: Uint8Array, position: number): Promise<number>
   size(): Promise<number>
   truncate(sizeBytes: number): Promise<void>
@@ -28,7 +28,7 @@ export interface WalFiles {
   /** Creates the directory and those above it, durably; nothing happens when it is there. */
   makeDir(dir: string): Promise<void>
   /**
-   * Keeps every other process off the directory until the result is called, or this process ends however it ends.
+   * Locks the directory against other processes until the returned function is called or this process exits.
    * @throws {SkeinError} ERR_SKEIN_DIR_IN_USE
    */
   lock?(dir: string): Promise<() => Promise<void>>
@@ -66,8 +66,8 @@ async function syncDir(dir: string): Promise<void> {
 }
 
 /**
- * Each new directory is a name in the one above, and durable only when that one is synced. Not node's own recursive
- * mkdir: where the system denies that the path exists (/proc), that one tries again for ever.
+ * Creates directories recursively, syncing each parent to make the new name durable. Node's recursive mkdir is not used because
+ * it retries forever on paths such as /proc.
  */
 export async function makeDirs(dir: string, sync: (dir: string) => Promise<void>): Promise<void> {
   const parent = dirname(dir)
@@ -76,7 +76,7 @@ export async function makeDirs(dir: string, sync: (dir: string) => Promise<void>
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EEXIST' && (await stat(dir)).isDirectory()) return
-    // A parent that is there, and still no such file: the file system refuses directories.
+    // ENOENT despite an existing parent means that the file system does not allow new directories.
     if (code !== 'ENOENT' || parent === dir || (await isThere(parent))) throw error
     await makeDirs(parent, sync)
     await mkdir(dir, { mode: 0o700 })
@@ -87,21 +87,21 @@ export async function makeDirs(dir: string, sync: (dir: string) => Promise<void>
 function isThere(path: string): Promise<boolean> {
   return stat(path).then(
     () => true,
-    () => false, // whoever makes it will hear why it cannot be
+    () => false, // the following mkdir reports the real error
   )
 }
 
 /**
- * O_DSYNC is a write with its fdatasync behind it (POSIX), and so one turn of libuv's threads and not two. Only where that
- * reaches the disk itself: on macOS it stops at the disk's cache, on Windows node knows no such flag.
+ * O_DSYNC combines write and fdatasync (POSIX), which saves one trip through libuv's thread pool. Used on Linux only: on macOS it
+ * stops at the disk's cache, and on Windows Node lacks the flag.
  */
 const hasDurableWrites = process.platform === 'linux'
 
 class NodeFile implements WalFile {
-  /** Where the file is when it is opened; a later rename does not concern the handles. */
+  /** The path at opening time. A later rename does not affect open handles. */
   readonly #path: string
   readonly #handle: FileHandle
-  /** The same file, of which every write is durable. */
+  /** A second handle to the file, opened with O_DSYNC. */
   #durable: FileHandle | undefined
 
   constructor(path: string, handle: FileHandle) {

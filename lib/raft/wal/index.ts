@@ -1,5 +1,5 @@
 /**
- * raft/wal: remembers. Entries, term, vote, commit and snapshots of one raft peer, durable when it says so.
+ * raft/wal: durable storage for one raft peer's entries, term, vote, commit index and snapshots.
  *
  * May import: base, wire, storage, raft/core. Must never know: peers, elections, what the entries mean.
  * Source: Ongaro 2014 §3.8, §5, §11.7.3; torn-write rules after etcd's WAL; one batch in flight after raft-wal.

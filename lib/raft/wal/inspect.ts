@@ -1,4 +1,4 @@
-/** Looks at a raft directory without changing anything: what is in each file, what is damaged, and what that costs. */
+/** Inspects a raft directory read-only, reporting each file's contents, any damage and the data lost. */
 import { constants } from 'node:fs'
 import { access, open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -18,23 +18,23 @@ export interface Damage {
   readonly file: string
   readonly offset?: number
   readonly why: string
-  /** What is gone, in words. */
+  /** A description of the lost data. */
   readonly lost: string
   readonly remedy: string
 }
 
 export interface SegmentReport {
   readonly file: string
-  /** Undefined when the header does not read. */
+  /** Undefined if the header is invalid. */
   readonly header: SegmentHeader | undefined
   readonly records: number
   readonly entries: number
-  /** Of the entries in this file; undefined when it has none. */
+  /** The first and last entry in this file; undefined if it has none. */
   readonly first: SnapshotId | undefined
   readonly last: SnapshotId | undefined
   /** Header and good records, without the zeros written ahead. */
   readonly sizeBytes: number
-  /** `torn`: the last write was cut short. It was never acknowledged, and a peer that starts takes it off. */
+  /** `torn`: the last write was incomplete and never acknowledged. The next start truncates it. */
   readonly tail: 'clean' | 'sealed' | 'torn' | 'damaged'
 }
 
@@ -51,13 +51,13 @@ export interface LogReport {
   readonly hardState: HardState | undefined
   readonly snapshot: SnapshotMark | undefined
   readonly lastIndex: number
-  /** Of that entry. Of two logs the one that ends in the higher term reaches further, however long they are (thesis 3.6.1). */
+  /** Term of the last entry. The log with the higher last term is more up to date, regardless of length (thesis §3.6.1). */
   readonly lastTerm: number
   /** Empty when a peer can start on this directory. */
   readonly damage: readonly Damage[]
 }
 
-/** One thing a record says, where it says it. */
+/** One item of a record, with its location. */
 export type LogItem = { readonly file: string; readonly offset: number } & (
   | { readonly type: 'entry'; readonly entry: Entry; readonly replaced: boolean }
   | { readonly type: 'snapshot'; readonly mark: SnapshotMark }
@@ -103,7 +103,10 @@ export async function inspectLog(dir: string): Promise<LogReport> {
   }
 }
 
-/** What every good record says, in the order it was written. @throws the error of the file system when a file cannot be read */
+/**
+ * Lists the items of all valid records in write order.
+ * @throws the error of the file system when a file cannot be read
+ */
 export async function listLog(dir: string): Promise<readonly LogItem[]> {
   const logDir = join(dir, 'log')
   const found = await readSegments(logDir)
@@ -170,7 +173,7 @@ async function readSegment(path: string, seq: number): Promise<Found> {
   return { path, seq, header: head.header, items, records: records.length, sizeBytes: tail.offset, crc, sealed, torn, damage }
 }
 
-/** The rules by which a peer would refuse this log at its start (recover.ts), all of them rather than the first that fails. */
+/** Applies the startup checks of recover.ts, but reports every failure instead of only the first. */
 function judge(logDir: string, found: readonly Found[]): { readonly contents: WalContents; readonly damage: Damage[] } {
   const damage: Damage[] = []
   const tell = (at: { file: string; offset?: number }, why: string, before: Found | undefined): void => {
@@ -210,7 +213,7 @@ function replayed(logDir: string, found: readonly Found[], damage: Damage[]): Wa
     return replay.contents()
   } catch (error) {
     if (!(error instanceof ReplayError)) throw error
-    // With damage told of before, this is its consequence and no news.
+    // If damage was already reported, the replay error is only its consequence.
     if (damage.length === 0) damage.push({ file: logDir, why: error.message, lost: 'those entries', remedy: damageRemedy })
     return { hardState: undefined, snapshot: undefined, entries: [] }
   }
@@ -276,7 +279,7 @@ function lastEntryOf({ items }: Found): Entry | undefined {
   return items.flatMap(({ batch }) => (batch === 'seal' ? [] : (batch.entries ?? []))).at(-1)
 }
 
-/** The disk as something to look at: nothing can be changed through it, and what a start would clear away is not there. */
+/** A read-only view of the disk that hides temporary and partial files. */
 const readOnlyFiles: WalFiles = {
   makeDir: async () => undefined,
   list: async (dir) => {

@@ -1,20 +1,20 @@
-/** A directory for one process at a time. */
+/** Locks a directory to one process. */
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { LevelStorage } from '../../storage/index.js'
 
-/** Beside log and snapshots; what is in it means nothing. */
+/** Name of the lock, next to the log and snapshots. Its contents are irrelevant. */
 export const lockName = 'lock'
 
 /**
- * Node has no file locks; LevelDB does. An empty database is the lock: the system frees it when the process ends, even by SIGKILL,
- * and a process number that was given out again deceives nobody.
+ * Uses an empty LevelDB database as the lock, because Node has no file locks. The system releases it when the process exits, even
+ * on SIGKILL. Unlike a pid file, it is safe against pid reuse.
  * @throws {SkeinError} ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE
  */
 export async function lockDir(dir: string): Promise<() => Promise<void>> {
   const path = join(dir, lockName)
   try {
-    // After a power cut while it was made there is nothing in it to lose.
+    // A power failure may have damaged the database. It holds no data, so recreate it.
     return release(await LevelStorage.open(path, { whenDamaged: 'empty' }))
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) {

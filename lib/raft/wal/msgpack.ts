@@ -8,17 +8,17 @@ import { assert } from '../../base/assert.js'
 import type { SkeinError } from '../../base/errors.js'
 import { badMessage } from '../../wire/index.js'
 
-/** The most that one number, the head of a list or the head of a byte string takes. */
+/** Maximum encoded size of a number, list header or byte string header. */
 export const scalarMaxBytes = 9
 
 /**
- * One buffer used again and again, for bytes that are done with before the next are made. What is made anew for each write of a busy
- * log is megabytes outside the heap every second, and those are what makes a collector run that has little else to collect.
+ * A reusable buffer for short-lived bytes. Allocating per write would create megabytes of off-heap garbage per second on a busy
+ * log, triggering otherwise unnecessary collections.
  */
 export class Scratch {
   #bytes = Buffer.allocUnsafeSlow(scratchBytes)
 
-  /** At least so many bytes, with anything in them; the same again at the next call. */
+  /** Returns at least `sizeBytes` uninitialised bytes, valid until the next call. */
   take(sizeBytes: number): Buffer {
     const fits = sizeBytes <= this.#bytes.length && (sizeBytes > scratchBytes || this.#bytes.length === scratchBytes)
     if (!fits) this.#bytes = Buffer.allocUnsafeSlow(Math.max(sizeBytes, scratchBytes))
@@ -32,12 +32,12 @@ const scratchBytes = 512 * 1024
 export class Packer {
   readonly #bytes: Buffer
   #at = 0
-  /** Whether what is packed stays as it is. */
+  /** False if the output is in a scratch buffer and will be overwritten. */
   readonly lasts: boolean
 
   /**
-   * @param maxBytes What all values together take at most
-   * @param scratch Where to; what is packed is then good until the scratch is taken again
+   * @param maxBytes Upper bound on the encoded size.
+   * @param scratch Buffer to write into. The output is then valid only until the next `take`.
    */
   constructor(maxBytes: number, scratch?: Scratch) {
     this.#bytes = scratch === undefined ? Buffer.allocUnsafe(maxBytes) : scratch.take(maxBytes)
@@ -83,7 +83,7 @@ export class Packer {
     this.raw(value)
   }
 
-  /** Values that were packed before. */
+  /** Appends bytes that are already encoded. */
   raw(packed: Uint8Array): void {
     this.#bytes.set(packed, this.#at)
     this.#at += packed.length
@@ -99,7 +99,7 @@ export class Packer {
     return this.#bytes.subarray(0, this.#at)
   }
 
-  /** A token whose successor is the same with a length of 32 bits instead of 16. */
+  /** Writes `token16` with a 16-bit value, or `token16 + 1` with a 32-bit value. */
   #head(token16: number, length: number): void {
     assert(length < 0x1_0000_0000, 'a length or number has 32 bits')
     if (length < 0x1_0000) {
@@ -112,7 +112,7 @@ export class Packer {
   }
 }
 
-/** Reads values from bytes that nobody vouches for. All methods throw {SkeinError} ERR_SKEIN_BAD_MESSAGE. */
+/** Reads values from untrusted bytes. All methods throw {SkeinError} ERR_SKEIN_BAD_MESSAGE. */
 export class Unpacker {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -136,7 +136,7 @@ export class Unpacker {
     if (this.list() !== length) throw this.bad(`a list of ${length}`)
   }
 
-  /** How many items follow; no more than bytes are left. */
+  /** Reads a list header and returns its length, which may not exceed the remaining bytes. */
   list(): number {
     const token = this.#token('a list')
     let length: number
@@ -172,7 +172,7 @@ export class Unpacker {
     return token === 0xc3
   }
 
-  /** True, and past it, if there is nothing here. */
+  /** Consumes the next value and returns true if it is nil. */
   nil(): boolean {
     if (this.#bytes[this.#at] !== 0xc0) return false
     this.#at++
@@ -195,17 +195,17 @@ export class Unpacker {
     return this.#viewOf(start, this.#at - start)
   }
 
-  /** Nothing follows. */
+  /** Throws if any bytes remain. */
   end(): void {
     if (this.#at < this.#bytes.length) throw this.bad('the end')
   }
 
-  /** The error for something else than `expected` at this place. */
+  /** Creates the error for an unexpected value at the current position. */
   bad(expected: string): SkeinError {
     return badMessage(`${this.#what}, byte ${this.#at}`, expected, this.#at < this.#bytes.length ? 'something else' : undefined)
   }
 
-  /** Not `subarray`: that would make Buffers of what came in one. */
+  /** Avoids `subarray`, which would return a Buffer when the input is a Buffer. */
   #viewOf(start: number, length: number): Uint8Array {
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length)
   }
@@ -217,7 +217,7 @@ export class Unpacker {
     return token
   }
 
-  /** Goes past `length` bytes; where they begin. */
+  /** Skips `length` bytes and returns their start offset. */
   #skip(length: number): number {
     const start = this.#at
     if (length > this.#bytes.length - start) throw this.bad(`${length} bytes more`)

@@ -1,13 +1,13 @@
 /**
- * A snapshot that comes in from elsewhere, in order, perhaps over days and restarts: a file beside the others until its
- * last byte is durable and found good. It promises nothing, so an error of the disk costs the file and not the peer.
+ * A snapshot being received, possibly across restarts. It stays a partial file until it is complete, durable and verified. Raft
+ * does not depend on it yet, so a disk error discards the file without stopping the peer.
  */
 import { isSkeinError } from '../../base/errors.js'
 import type { WalFile, WalFiles } from './files.js'
 import { corrupt, storageFailure } from './recover.js'
 import { type SnapshotDigest, SnapshotReader } from './snapshot-reader.js'
 
-/** So much is written between two syncs: one of everything at the end would hold up those of the log behind it. */
+/** Bytes written between syncs. One large sync at the end would delay the log's syncs. */
 export const syncEveryBytes = 4 * 1024 * 1024
 const consequence = 'The snapshot that came in is dropped, and asked for again. Check the disk'
 
@@ -36,7 +36,10 @@ export class PartialSnapshot {
     }
   }
 
-  /** Goes on with a file of an earlier life: what of it is whole and good counts, the rest is cut off. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /**
+   * Resumes a file from before a restart. Keeps the valid records and truncates the rest.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
   static async resume(files: WalFiles, path: string, digest: SnapshotDigest): Promise<PartialSnapshot> {
     let partial: PartialSnapshot
     try {
@@ -48,7 +51,7 @@ export class PartialSnapshot {
     try {
       await partial.#verify()
     } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error // a sector that never arrived before the power went
+      if (!isSkeinError(error, 'ERR_SKEIN_CORRUPT')) throw error // corruption is expected after a power failure
     }
     await partial.#disk(() => partial.#file.truncate(partial.#reader.offset))
     partial.#sizeBytes = partial.#reader.offset
@@ -56,14 +59,14 @@ export class PartialSnapshot {
     return partial
   }
 
-  /** What is here: the next byte that is wanted. */
+  /** Bytes received so far, which is also the next offset needed. */
   get sizeBytes(): number {
     return this.#sizeBytes
   }
 
   /**
-   * Writes what comes next; from time to time makes it durable and checks it.
-   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT (what came is no snapshot): drop it
+   * Appends bytes, syncing and verifying every `syncEveryBytes`.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT. The caller must then drop the file.
    */
   async append(bytes: Uint8Array): Promise<void> {
     await this.#disk(() => this.#file.write(bytes, this.#sizeBytes))
@@ -75,7 +78,10 @@ export class PartialSnapshot {
     await this.#verify()
   }
 
-  /** All of it is durable and found good, and the file closed. @throws as `append` */
+  /**
+   * Syncs, verifies and closes the complete file.
+   * @throws as `append`
+   */
   async finish(): Promise<void> {
     await this.#disk(() => this.#file.sync())
     await this.#verify()
@@ -87,7 +93,7 @@ export class PartialSnapshot {
     return this.#file.close()
   }
 
-  /** Reads as far as whole records go; each is read once. */
+  /** Verifies the complete records that have not been read yet. */
   async #verify(): Promise<void> {
     for (;;) {
       const part = await this.#reader.next(this.#sizeBytes)

@@ -1,4 +1,4 @@
-/** Log and snapshots of one raft peer together, and the order between them. */
+/** Combines one peer's log and snapshots, and orders the writes between them. */
 import { join } from 'node:path'
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
@@ -85,7 +85,7 @@ export class RaftDisk {
 
   /** Stores a snapshot's contents; it counts only once the log has its mark. @throws {SkeinError} ERR_SKEIN_STORAGE */
   async saveSnapshot(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {
-    // Snapshots beside a log that says nothing are those of a log that was lost: a new peer's first one must not look like that.
+    // Snapshots next to an empty log indicate a lost log. Initialise the log first, so that a new peer does not look corrupt.
     await this.#wal.begin()
     return this.#snapshots.save(meta, chunks)
   }
@@ -94,23 +94,35 @@ export class RaftDisk {
     return this.#snapshots.has(id)
   }
 
-  /** A snapshot's file, to be sent; whoever asked closes it. @throws {SkeinError} ERR_SKEIN_CORRUPT (it is missing), ERR_SKEIN_STORAGE */
+  /**
+   * Opens a snapshot file for sending. The caller must close it.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT (it is missing), ERR_SKEIN_STORAGE
+   */
   openSnapshot(id: SnapshotId): Promise<SnapshotReader> {
     return this.#snapshots.open(id)
   }
 
-  /** Takes a snapshot in, from where it broke off; another one that was coming in is dropped. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /**
+   * Starts or resumes receiving a snapshot. Drops any other partial snapshot.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
   receiveSnapshot(digest: SnapshotDigest): Promise<PartialSnapshot> {
     return this.#snapshots.receive(digest)
   }
 
-  /** It is whole; it counts only once the log has its mark. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT: drop it */
+  /**
+   * Finishes a received snapshot, which takes effect only once it is marked in the log.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT: drop it
+   */
   async snapshotReceived(partial: PartialSnapshot): Promise<void> {
     await this.#wal.begin()
     return this.#snapshots.received(partial)
   }
 
-  /** What came in is of no use. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /**
+   * Deletes the partially received snapshot.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
   dropIncomingSnapshot(): Promise<void> {
     return this.#snapshots.dropIncoming()
   }
@@ -127,7 +139,7 @@ export class RaftDisk {
     await this.#snapshots.prune(current)
   }
 
-  /** Waits for the write under way, then lets another process have the directory. Any number of times. */
+  /** Waits for the current write, then unlocks the directory. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#wal
       .close()

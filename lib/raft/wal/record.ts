@@ -15,7 +15,7 @@ export const recordHeaderBytes = 16
 export const recordAlignBytes = 8
 /** A record above this is a bug or damage, never a batch. */
 export const recordLimitBytes = 256 * 1024 * 1024
-/** What a disk writes whole or not at all. */
+/** The unit that a disk writes atomically. */
 const sectorBytes = 512
 
 export interface WalRecord {
@@ -51,7 +51,7 @@ export function recordBytes(payload: Uint8Array): number {
   return paddedBytes(payload.length)
 }
 
-/** Writes a record at the beginning of `bytes`, and zeros behind it to their end; the chained checksum after it. */
+/** Writes a record at the start of `bytes` and zero-fills the rest. Returns the new chained checksum. */
 export function writeRecord(bytes: Buffer, payload: Uint8Array, previousCrc: number): number {
   assert(payload.length > 0 && payload.length <= recordLimitBytes, 'a record has a payload within its bound')
   const crc = crc32(payload, previousCrc)
@@ -87,12 +87,12 @@ export function wholeRecord(bytes: Buffer, previousCrc: number): WalRecord | und
   return record !== undefined && bytes.readUInt32LE(12) === previousCrc ? record : undefined
 }
 
-/** The payload length that a record's first bytes claim, if it is one a record may have. */
+/** The payload length in a record header; undefined if it is invalid. */
 export function claimedBytes(head: Buffer): number | undefined {
   return payloadBytesAt(head, 0)
 }
 
-/** The record at `offset` if one is there whole, whatever came before it. */
+/** The record at `offset` if it is intact. Does not check its link to the previous record. */
 function readRecord(bytes: Buffer, offset: number): WalRecord | undefined {
   const sizeBytes = payloadBytesAt(bytes, offset)
   if (sizeBytes === undefined) return undefined
@@ -113,9 +113,9 @@ function payloadBytesAt(bytes: Buffer, offset: number): number | undefined {
 }
 
 /**
- * At most one batch is ever in flight, so a write cut short can only be the last record: anything valid after a
- * bad one means that acknowledged bytes changed. A bad last record is torn if a sector of it never arrived (files
- * are zero-filled ahead), else it arrived whole and rotted: then it may have been acknowledged.
+ * Only one batch is ever in flight, so only the last record can be torn. A valid record after a bad one therefore means
+ * corruption. Files are zero-filled ahead, so a bad last record is torn if it has a blank sector. Otherwise it was written
+ * completely, may have been acknowledged, and counts as corrupt.
  */
 function judgeTail(bytes: Buffer, offset: number): Tail {
   const end = lastNonZero(bytes, offset)

@@ -1,7 +1,6 @@
 /**
- * Reads the segments of a log directory back, checks every record, and repairs what may be repaired: the write
- * that was cut short at the very end. Anything else that is wrong is refused, because a raft peer that forgot
- * what it acknowledged breaks the promises of others (thesis §3.8).
+ * Reads and verifies all log segments, and repairs a torn write at the end. Any other damage is refused, because a peer that
+ * loses acknowledged state violates Raft's safety (thesis §3.8).
  */
 import { join } from 'node:path'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -12,7 +11,7 @@ import { type Scan, scanRecords } from './record.js'
 import { Replay, ReplayError, type WalContents } from './replay.js'
 import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentName, segmentSeq } from './segment.js'
 
-/** A cut-short write that was taken off the end of the log; a copy of the file as it was is in `copy`, if there was room. */
+/** A torn write that was truncated from the log. `copy` names a copy of the original file, if there was space for it. */
 export interface Repair {
   readonly file: string
   readonly offset: number
@@ -27,7 +26,7 @@ export interface SegmentFound {
   readonly allocatedBytes: number
   readonly crc: number
   readonly maxIndex: number
-  /** Where its last record begins, or the header if there is but one. */
+  /** Offset of the last record, or 0 if the segment has only one record. */
   readonly lastWriteAt: number
 }
 
@@ -131,7 +130,7 @@ function decodeRecords(path: string, scan: Scan): { readonly batches: readonly W
   for (const record of scan.records) {
     if (sealed) throw corrupt(path, record.offset, 'a record follows the seal of the segment')
     try {
-      // A copy: entries are views into it, and would keep the whole file in memory.
+      // Copy the payload. Entries are views into it and would otherwise keep the whole file in memory.
       const body = decodeRecordBody(new Uint8Array(record.payload))
       if (body.type === 'seal') sealed = true
       else for (const batch of body.batches) batches.push(batch)
@@ -143,8 +142,8 @@ function decodeRecords(path: string, scan: Scan): { readonly batches: readonly W
 }
 
 /**
- * A rotation writes the next segment whole and only then seals the old one. When the crash came in between, the
- * next one holds nothing but a copy of the state: it goes, and the old one is the last again.
+ * Rotation creates the next segment before sealing the old one. After a crash in between, the new segment holds only a copy of
+ * the state and can be removed.
  */
 async function dropUnfinishedRotation(files: WalFiles, dir: string, reads: SegmentRead[]): Promise<void> {
   const [before, last] = [reads.at(-2), reads.at(-1)]
@@ -177,7 +176,7 @@ async function repairTail(files: WalFiles, dir: string, { path, scan }: SegmentR
   return { file: path, offset: tail.offset, why: tail.why, copy }
 }
 
-/** The file as it was, for who wants to look at it; a disk without room for that must not keep a peer from starting. */
+/** Saves a copy of the torn file for diagnosis. Best effort, because a full disk must not prevent startup. */
 async function keepTail(files: WalFiles, dir: string, path: string, offset: number): Promise<string | undefined> {
   const copy = `${path}.${offset}.broken`
   try {
@@ -189,7 +188,7 @@ async function keepTail(files: WalFiles, dir: string, path: string, offset: numb
       await broken.close()
     }
     await files.syncDir(dir)
-    // One is enough to look at: a machine that often loses power would fill its disk with them.
+    // Keep only the newest copy, or frequent power failures would fill the disk.
     for (const name of await files.list(dir))
       if (name.endsWith('.broken') && join(dir, name) !== copy) await files.remove(join(dir, name))
     return copy
@@ -224,13 +223,13 @@ function found({ path, header, fileBytes, scan, batches }: SegmentRead): Segment
   }
 }
 
-/** What helps when a log has lost something. */
+/** The advice given to the operator when a log is damaged. */
 export const damageRemedy =
   'remove the data directory and let this peer join again as a new member, under a new raft id: it may have forgotten what it voted for. ' +
   'An older copy of the directory is no remedy: it has forgotten votes and entries that others count on. ' +
   'If the majority is lost with it, `skein raft recover` makes another peer, whose log is whole, go on alone'
 
-/** The one way this folder says that a file is damaged: file, offset and what to do. */
+/** Creates the error for a damaged file, with its path, offset and remedy. */
 export function corrupt(file: string, offset: number | undefined, why: string): SkeinError<'ERR_SKEIN_CORRUPT'> {
   const where = offset === undefined ? file : `${file} at offset ${offset}`
   return new SkeinError(
@@ -243,7 +242,7 @@ export function corrupt(file: string, offset: number | undefined, why: string): 
 const afterLogFailure =
   'The peer stops: after a failed write nobody knows what is on the disk. Check the disk, then start it again'
 
-/** The one way this folder says that a write, sync or read failed. */
+/** Creates the error for a failed write, sync or read. */
 export function storageFailure(file: string, error: unknown, consequence = afterLogFailure): SkeinError<'ERR_SKEIN_STORAGE'> {
   const syscall = error instanceof Error && 'syscall' in error && typeof error.syscall === 'string' ? error.syscall : undefined
   return new SkeinError(
@@ -254,10 +253,10 @@ export function storageFailure(file: string, error: unknown, consequence = after
   )
 }
 
-/** What a file system says of a directory that this process may not use, or cannot. */
+/** Error codes that mean this process cannot use the directory. */
 const unusableCodes: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'EEXIST', 'ENOENT'])
 
-/** Why a directory could not be opened: it is not ours to use, or its disk fails. */
+/** Classifies a failure to open a directory as a full disk, an unusable directory or a storage error. */
 export function openFailure(dir: string, error: unknown): SkeinError {
   const { code, path } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   const full = diskFull(path ?? dir, error)

@@ -1,9 +1,9 @@
-/** Pure: what a sequence of batches amounts to. The rules by which the log is read back, and checked before it is written. */
+/** Replays batches into the log's contents, and validates batches before they are written. Pure. */
 import { assert } from '../../base/assert.js'
 import type { Entry, HardState } from '../core/state.js'
 import type { SnapshotMark, WalBatch } from './batch.js'
 
-/** What the log says after all its records. `entries` follow `snapshot` without a gap. */
+/** The log's contents after replay. `entries` follow `snapshot` without a gap. */
 export interface WalContents {
   /** Undefined only when nothing was ever written. */
   readonly hardState: HardState | undefined
@@ -11,7 +11,7 @@ export interface WalContents {
   readonly entries: readonly Entry[]
 }
 
-/** Thrown by `contents` when the records are whole but do not add up. */
+/** Thrown by `contents` when the records are intact but inconsistent. */
 export class ReplayError extends Error {
   override readonly name = 'ReplayError'
 }
@@ -19,7 +19,7 @@ export class ReplayError extends Error {
 export class Replay {
   #hardState: HardState | undefined
   #snapshot: SnapshotMark | undefined
-  /** Entries in order; after a gap only those behind it (the segments before were released). */
+  /** Entries in order. After a gap, left by released segments, only the later entries are kept. */
   #entries: Entry[] = []
 
   apply({ snapshot, entries, hardState }: WalBatch): void {
@@ -61,7 +61,7 @@ export class Replay {
   }
 }
 
-/** The part of the contents every append needs: to assert what it is given, and to open the next segment with. */
+/** The log state needed to validate appends and to start the next segment. */
 export class WalHead {
   hardState: HardState | undefined
   snapshot: SnapshotMark | undefined
@@ -91,7 +91,7 @@ export class WalHead {
     assert(commit <= this.lastIndex, 'what is committed is in the log')
   }
 
-  /** What a new segment starts with, so that those before it can go. */
+  /** The state that opens a new segment, so that older segments can be deleted. */
   carry(): WalBatch {
     return {
       ...(this.snapshot !== undefined && { snapshot: { ...this.snapshot, kind: 'taken' } as const }),
@@ -100,7 +100,7 @@ export class WalHead {
   }
 }
 
-/** The later one, but a commit index never goes back: a batch queued earlier may carry an older one. */
+/** Takes the later state but never lowers the commit index, because a queued batch may carry an older index. */
 function mergeHardState(old: HardState | undefined, next: HardState): HardState {
   return { term: next.term, vote: next.vote, commit: Math.max(next.commit, old?.commit ?? 0) }
 }

@@ -74,7 +74,7 @@ export function decodeSegmentHeader(bytes: Buffer): HeaderRead {
   return { state: 'good', header, crc }
 }
 
-/** A segment that can be appended to. One write at a time; the caller takes turns. */
+/** A segment that can be appended to. The caller must serialise the writes. */
 export class Segment {
   readonly path: string
   readonly seq: number
@@ -114,7 +114,7 @@ export class Segment {
   /** Appends one record; resolves when it is durable. */
   async append(payload: Uint8Array): Promise<void> {
     const end = this.#sizeBytes + recordBytes(payload)
-    // Beyond what was written ahead, the record brings the next zeros with it.
+    // A record that passes the preallocated space also writes the next block of zeros.
     const allocated = end <= this.#allocatedBytes ? end : Math.ceil(end / this.#growBytes) * this.#growBytes
     const sizeBytes = allocated - this.#sizeBytes
     const bytes = this.#scratch.take(sizeBytes).subarray(0, sizeBytes)
@@ -139,7 +139,7 @@ export class Segment {
   }
 }
 
-/** Creates a segment with its first record; under its name, and durable, only when whole. */
+/** Creates a segment with its first record. The file gets its final name only once it is complete and durable. */
 export async function createSegment(
   files: WalFiles,
   dir: string,
@@ -161,7 +161,7 @@ export async function createSegment(
       growBytes,
     })
     await segment.append(firstPayload)
-    // Also the header: a durable write speaks only for its own bytes.
+    // Sync the header too, because a durable write covers only its own bytes.
     await file.sync()
     await files.rename(`${path}.tmp`, path)
     await files.syncDir(dir)

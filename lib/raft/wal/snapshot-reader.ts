@@ -1,4 +1,4 @@
-/** Reads a snapshot's file from front to back: nothing is handed out that the chain of checksums does not vouch for. */
+/** Reads a snapshot file sequentially, verifying the checksum chain before returning any data. */
 import { isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
 import { decodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import type { WalFile, WalFiles } from './files.js'
@@ -22,11 +22,11 @@ export interface SnapshotId {
   readonly term: number
 }
 
-/** What identifies its bytes: two files with the same digest are the same. */
+/** Identifies a snapshot's contents. Files with the same digest are identical. */
 export interface SnapshotDigest extends SnapshotId {
-  /** Of the file. */
+  /** Size of the file. */
   readonly sizeBytes: number
-  /** The chained checksum at its end, which vouches for all of it. */
+  /** The final chained checksum, which covers the whole file. */
   readonly crc: number
 }
 
@@ -45,17 +45,17 @@ export class SnapshotReader {
   readonly path: string
   readonly #file: WalFile
   readonly #id: SnapshotId
-  /** Nothing is behind this. */
+  /** Reads never go past this offset. */
   readonly #sizeBytes: number
   #next: Place = { offset: 0, crc: 0 }
   #chunks = 0
   #chunkBytes = 0
-  /** Of the file, from `#heldAt` on. */
+  /** Buffered file contents, starting at offset `#heldAt`. */
   #held: Buffer = Buffer.alloc(0)
   #heldAt = 0
-  /** Read into again and again, when what is read is copied or only looked at; undefined when it is handed out. */
+  /** A reusable read buffer. Undefined when chunks are handed to callers, which may keep them. */
   #own: Buffer | undefined
-  /** Of records that were read, not of each: where `bytes` can begin to walk. */
+  /** A sparse index of verified records, from which `into` can seek. */
   readonly #places: Place[] = []
   #isAtEnd = false
 
@@ -79,19 +79,22 @@ export class SnapshotReader {
     }
   }
 
-  /** To check a file that grows to `sizeBytes` meanwhile; it belongs to somebody else, who closes it. Its chunks are not for keeping. */
+  /** A reader that verifies a file while it grows to `sizeBytes`. The caller owns the file and must not keep the chunks. */
   static of(file: WalFile, path: string, id: SnapshotDigest): SnapshotReader {
     const reader = new SnapshotReader(path, file, id, id.sizeBytes)
     reader.#own = Buffer.alloc(0)
     return reader
   }
 
-  /** All before this offset was found good. */
+  /** All bytes before this offset have been verified. */
   get offset(): number {
     return this.#next.offset
   }
 
-  /** Size and checksum, from the file's end alone: that the rest is good shows when it is read. @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE */
+  /**
+   * Reads size and checksum from the end of the file, without verifying the rest.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE
+   */
   async digest(): Promise<SnapshotDigest> {
     const sizeBytes = this.#sizeBytes
     const at = Math.max(0, sizeBytes - endRecordBytes)
@@ -102,14 +105,17 @@ export class SnapshotReader {
   }
 
   /**
-   * The next part, in order: meta, chunks, end. Undefined when it is not whole before `limitBytes`: more of it may come.
+   * The next part, in the order meta, chunks, end. Undefined if the part is not complete before `limitBytes`.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE
    */
   async next(limitBytes = this.#sizeBytes): Promise<Part | undefined> {
     return (await this.#advance(limitBytes))?.part
   }
 
-  /** The chunks from here on, each checked before it is handed out, the whole at the end. @throws as `next` */
+  /**
+   * Yields the remaining chunks, verifying each first and the totals at the end.
+   * @throws as `next`
+   */
   async *chunks(): AsyncGenerator<Uint8Array, void, undefined> {
     for (;;) {
       const part = await this.next()
@@ -120,8 +126,9 @@ export class SnapshotReader {
   }
 
   /**
-   * Fills `target` with the file as it is from `offset` on; every record that is of is checked, and all before. How many bytes there
-   * were: fewer only at the end. Not to be mixed with chunks that are still looked at. @throws as `next`
+   * Fills `target` with raw file bytes from `offset`, verifying all records up to there. Returns the byte count, which is short
+   * only at the end of the file. May overwrite chunks returned earlier.
+   * @throws as `next`
    */
   async into(target: Uint8Array, offset: number): Promise<number> {
     this.#own ??= Buffer.alloc(0)
@@ -145,7 +152,7 @@ export class SnapshotReader {
     return at - offset
   }
 
-  /** The file was cut where it is good: what was read behind that is forgotten. */
+  /** Discards buffered bytes after the file was truncated. */
   wasCut(): void {
     this.#held = Buffer.alloc(0)
   }
@@ -172,14 +179,14 @@ export class SnapshotReader {
     return advanced.record
   }
 
-  /** A record that was read before; the disk may have changed its mind. */
+  /** Rereads and verifies a record, because the disk may return different bytes. */
   async #again(place: Place): Promise<WalRecord> {
     const record = await this.#record(place, this.#sizeBytes)
     if (record === undefined) throw this.#damaged(place.offset)
     return record
   }
 
-  /** A place to walk to `offset` from. */
+  /** The nearest indexed record at or before `offset`. */
   #placeBefore(offset: number): Place {
     return this.#places.findLast((place) => place.offset <= offset) ?? { offset: snapshotMagic.length, crc: 0 }
   }
@@ -203,7 +210,7 @@ export class SnapshotReader {
     const claimed = claimedBytes(head)
     if (claimed === undefined) throw this.#damaged(offset)
     const wholeBytes = paddedBytes(claimed)
-    // No memory for what is not there, whatever a damaged length says.
+    // Do not allocate for a damaged length that exceeds the file.
     if (offset + wholeBytes > limitBytes) return undefined
     const whole = await this.#hold(offset, wholeBytes, limitBytes)
     if (whole.length < wholeBytes) return undefined
@@ -238,7 +245,7 @@ export class SnapshotReader {
     }
   }
 
-  /** These bytes of the file, from memory if they are there; fewer at its end, and none behind `limitBytes`. */
+  /** Returns a range of the file, from the buffer if possible. Stops at the end of the file or at `limitBytes`. */
   async #hold(offset: number, sizeBytes: number, limitBytes: number): Promise<Buffer> {
     const isHeld = offset >= this.#heldAt && offset + sizeBytes <= this.#heldAt + this.#held.length
     if (!isHeld) {

@@ -1,11 +1,11 @@
 /**
- * Snapshots as files: `tmp → fsync → rename → fsync of the directory`, every chunk checksummed in a chain. A file
- * here promises nothing by itself: which snapshot counts is what the log's newest mark says.
+ * Stores snapshots as files with chained checksums: `tmp → fsync → rename → fsync of the directory`. The newest mark in the log
+ * decides which snapshot is current.
  *
- *     u64 magic+format | record: meta | record: chunk … | record: end {chunks, bytes}
+ * `u64 magic+format | record: meta | record: chunk … | record: end {chunks, bytes}`
  *
- * Records are those of the log (record.ts); a chunk's first byte tells it from the end. What is not finished ends in
- * `.tmp` (our own: worthless) or `.part` (from another peer: it may go on).
+ * Records have the log's format (record.ts). A tag byte distinguishes chunks from the end record. Unfinished files end in `.tmp`
+ * (local, discarded) or `.part` (received, resumable).
  */
 import { join } from 'node:path'
 import { assert } from '../../base/assert.js'
@@ -41,9 +41,9 @@ export class Snapshots {
   readonly #files: WalFiles
   readonly #keep: number
   #found: SnapshotId[]
-  /** Files of snapshots that came in by part. */
+  /** Partially received snapshot files. */
   #partials: readonly SnapshotDigest[]
-  /** The one of them that is open. */
+  /** The partial snapshot that is currently open. */
   #incoming: PartialSnapshot | undefined
   #temporaries = 0
 
@@ -58,7 +58,10 @@ export class Snapshots {
     this.#partials = names.map(parsePartialName).filter((digest) => digest !== undefined)
   }
 
-  /** Opens the directory and removes what was never finished; what came in by part stays while it may go on. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
+  /**
+   * Opens the directory and removes temporary files. Partially received files are kept for resuming.
+   * @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+   */
   static async open({ dir, files = nodeFiles, keep = 2 }: SnapshotsOptions): Promise<Snapshots> {
     try {
       await files.makeDir(dir)
@@ -92,7 +95,7 @@ export class Snapshots {
       sizeBytes = await this.#write(file, path, meta, chunks)
       await this.#disk(path, () => file.sync())
     } catch (error) {
-      await file.close().catch(() => undefined) // the first error is the one to tell
+      await file.close().catch(() => undefined) // report the original error
       await this.#files.remove(temporary).catch(() => undefined) // else the next open removes it
       throw error
     }
@@ -105,7 +108,10 @@ export class Snapshots {
     return sizeBytes
   }
 
-  /** What the file says about itself. @throws {SkeinError} ERR_SKEIN_CORRUPT (also when missing), ERR_SKEIN_STORAGE */
+  /**
+   * Reads a snapshot's metadata.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT (also when missing), ERR_SKEIN_STORAGE
+   */
   async meta(id: SnapshotId): Promise<SnapshotMeta> {
     const reader = await this.open(id)
     try {
@@ -118,7 +124,7 @@ export class Snapshots {
   }
 
   /**
-   * The chunks as they were saved, each checked before it is handed out, the whole at the end.
+   * Yields the saved chunks, verifying each first and the totals at the end.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE
    */
   async *read(id: SnapshotId): AsyncGenerator<Uint8Array, void, undefined> {
@@ -130,13 +136,16 @@ export class Snapshots {
     }
   }
 
-  /** The file itself, for its chunks or its bytes; whoever asked closes it. @throws {SkeinError} ERR_SKEIN_CORRUPT (it is missing), ERR_SKEIN_STORAGE */
+  /**
+   * Opens a snapshot file. The caller must close it.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT (it is missing), ERR_SKEIN_STORAGE
+   */
   open(id: SnapshotId): Promise<SnapshotReader> {
     return SnapshotReader.open(this.#files, this.#path(id), id)
   }
 
   /**
-   * Begins to take this snapshot in, or goes on where it broke off; another one that was coming in is dropped for it.
+   * Starts or resumes receiving a snapshot. Drops any other partial snapshot.
    * @throws {SkeinError} ERR_SKEIN_STORAGE
    */
   async receive(digest: SnapshotDigest): Promise<PartialSnapshot> {
@@ -151,11 +160,14 @@ export class Snapshots {
     return this.#incoming
   }
 
-  /** The one that came in is whole: from now on it is a snapshot like others. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT: drop it */
+  /**
+   * Turns a completely received file into a regular snapshot.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_CORRUPT: drop it
+   */
   async received(partial: PartialSnapshot): Promise<void> {
     await partial.finish()
     const { index, term } = partial.digest
-    // Off the list first: who prunes meanwhile looks for the file where it is no more.
+    // Update the list before renaming, or a concurrent prune would look for the old name.
     this.#incoming = undefined
     this.#partials = this.#partials.filter((one) => !isSameDigest(one, partial.digest))
     await this.#disk(this.#dir, async () => {
@@ -165,19 +177,22 @@ export class Snapshots {
     if (!this.has(partial.digest)) this.#found = [...this.#found, { index, term }].sort(byAge)
   }
 
-  /** The one that comes in is of no use: its space is free again. @throws {SkeinError} ERR_SKEIN_STORAGE */
+  /**
+   * Deletes all partially received snapshots.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE
+   */
   async dropIncoming(): Promise<void> {
     await this.#dropPartials(() => true)
   }
 
-  /** Leaves the one that comes in as it is, for another life. */
+  /** Closes the partial snapshot, keeping its file for the next start. */
   async close(): Promise<void> {
     const partial = this.#incoming
     this.#incoming = undefined
-    await partial?.close().catch(() => undefined) // what is durable of it is found when it is taken up again
+    await partial?.close().catch(() => undefined) // resuming verifies the file anyway
   }
 
-  /** Removes all but the newest `keep` up to `current` (which stays), and whatever is newer: it was never marked. */
+  /** Keeps the newest `keep` snapshots up to `current`, and all newer ones. Removes the rest and any superseded partial file. */
   async prune(current: SnapshotId): Promise<void> {
     const upToCurrent = this.#found.filter((id) => byAge(id, current) <= 0)
     const kept = upToCurrent.slice(-this.#keep)
@@ -186,7 +201,7 @@ export class Snapshots {
     await this.#dropPartials((one) => one.index <= current.index)
   }
 
-  /** Removes what was stored but never marked in the log before the peer stopped, and what came in by part and is overtaken. */
+  /** Removes snapshots that were never marked in the log, and superseded partial files. */
   async dropUnmarked(newestMarked: SnapshotId | undefined): Promise<void> {
     await this.#remove(this.#found.filter((id) => newestMarked === undefined || byAge(id, newestMarked) > 0))
     const newest = this.#partials.toSorted(byAge).at(-1)
@@ -196,7 +211,7 @@ export class Snapshots {
   async #dropPartials(isGone: (one: SnapshotDigest) => boolean): Promise<void> {
     const gone = this.#partials.filter(isGone)
     if (gone.length === 0) return
-    // Off the list first: a peer takes a snapshot of its own while another one comes in, and each lets go of what is overtaken.
+    // Update the list first, because a local and an incoming snapshot may clean up concurrently.
     this.#partials = this.#partials.filter((one) => !gone.includes(one))
     if (this.#incoming !== undefined && isGone(this.#incoming.digest)) await this.close()
     await this.#disk(this.#dir, async () => {

@@ -17,7 +17,7 @@ export interface WalOptions {
   readonly files?: WalFiles
   /** Bytes after which the next append starts a new segment, which takes several syncs. Default 64 MiB. */
   readonly segmentBytes?: number
-  /** Bytes of zeros written ahead at a time: a write that brings them takes longer, in proportion. Default 256 KiB. */
+  /** Bytes of zeros preallocated at a time. The write that includes them is proportionally slower. Default 256 KiB. */
   readonly growBytes?: number
 }
 
@@ -25,7 +25,7 @@ export interface WalOptions {
 export interface WalOpened {
   readonly wal: Wal
   readonly contents: WalContents
-  /** Set when a cut-short last write was taken off. */
+  /** Set if a torn last write was truncated. */
   readonly repaired: Repair | undefined
 }
 
@@ -43,9 +43,9 @@ interface Sealed {
 }
 
 /**
- * The log of one raft peer: entries, term, vote, commit and snapshot marks. What `append` resolved for survives
- * a power failure. After the first failed write or sync every call rejects with ERR_SKEIN_STORAGE: the page cache
- * cannot be trusted any more (Rebello et al., ATC '20), only a restart can tell what is there.
+ * The log of one raft peer: entries, term, vote, commit and snapshot marks. A resolved `append` survives a power failure. After a
+ * failed write or sync, every call rejects with ERR_SKEIN_STORAGE until a restart, because the page cache can no longer be
+ * trusted (Rebello et al., ATC '20).
  */
 export class Wal {
   readonly #options: Required<WalOptions>
@@ -54,7 +54,7 @@ export class Wal {
   #segment: Segment
   readonly #scratch = new Scratch()
   #turn: Promise<unknown> = Promise.resolve()
-  /** Acts begun or waiting for their turn. */
+  /** Number of running and queued operations. */
   #underWay = 0
   #failure: SkeinError | SkeinBug | undefined
   #closed = false
@@ -99,7 +99,7 @@ export class Wal {
     const { contents, segments, repaired } = recovery
     const [before, last] = [segments.at(-2), segments.at(-1)]
     assert(last !== undefined, 'a recovered log has a last segment')
-    // A process that was killed leaves writes that can be read and are not durable yet. From here on they count as promised.
+    // A killed process may leave writes that are readable but not durable. Sync them before this peer relies on them.
     if (before !== undefined) await settle(options.files, before)
     await settle(options.files, last)
     await options.files.syncDir(options.dir)
@@ -140,7 +140,10 @@ export class Wal {
     return this.#exclusive(() => this.#append(batches))
   }
 
-  /** Lets a log that says nothing yet say so durably: term 0 and no vote. @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED */
+  /**
+   * Writes term 0 and no vote if the log is still empty.
+   * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED
+   */
   begin(): Promise<void> {
     return this.#exclusive(async () => {
       if (this.#head.hardState === undefined) await this.#append([{ hardState: { term: 0, vote: 0, commit: 0 } }])
@@ -159,7 +162,7 @@ export class Wal {
       let removed = 0
       for (let first = this.#sealed[0]; first !== undefined && first.maxIndex <= covered; first = this.#sealed[0]) {
         await files.remove(first.path)
-        // One at a time: were a later removal to reach the disk before an earlier one, a gap would be left.
+        // Sync after each removal, because removals that reach the disk out of order would leave a gap.
         await files.syncDir(dir)
         this.#sealed.shift()
         removed++
@@ -168,7 +171,7 @@ export class Wal {
     }).then(() => undefined)
   }
 
-  /** Waits for what is under way, then closes the file. Any number of times. */
+  /** Waits for pending operations, then closes the file. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return void (await this.#turn)
     this.#closed = true
@@ -209,7 +212,7 @@ export class Wal {
     await old.close()
   }
 
-  /** One act at a time, in the order asked, the first one at once; the first failure is the last act. */
+  /** Runs operations one at a time, in order, starting immediately when idle. After one fails, all later operations fail. */
   #exclusive<T>(act: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(new SkeinError('ERR_SKEIN_STOPPED', 'the log is closed', { what: 'log' }))
     const result = this.#underWay++ === 0 ? this.#act(act) : this.#turn.then(() => this.#act(act))
@@ -231,8 +234,8 @@ export class Wal {
 }
 
 /**
- * Makes durable what can be read. A write that failed may stay in the page cache as if it had not, and a sync then does nothing (Rebello et
- * al., ATC '20): the last one, the only one that can have, is written again.
+ * Makes a segment's readable contents durable. A failed write may stay in the page cache marked clean, where a sync ignores it
+ * (Rebello et al., ATC '20). Only the last write can have failed, so that write is repeated.
  */
 async function settle(files: WalFiles, { path, lastWriteAt, sizeBytes }: SegmentFound): Promise<void> {
   const file = await files.open(path)

@@ -7,15 +7,15 @@ import { type Summary, Tally } from '../summary.js'
 import { latestAcknowledgements } from '../wire/coalesce.js'
 
 export interface AppenderHooks {
-  /** To be delivered: everything they promise is durable. */
+  /** Delivers responses once the state that they depend on is durable. */
   respond(responses: readonly Message[]): void
-  /** A snapshot of the leader is durable: replaces the state machine's contents. */
+  /** Replaces the state machine's contents with a snapshot from the leader, once that snapshot is durable. */
   restore(snapshot: Snapshot): Promise<void>
-  /** This peer's own snapshot counts from now on, or a newer one came before it. */
+  /** Reports whether this peer's own snapshot is now the current one (`counts`) or was superseded (`stale`). */
   marked(meta: SnapshotMeta, outcome: 'counts' | 'stale'): void
-  /** A write ended: what was delivered leads to more, and the next write may begin. */
+  /** Called after a write, so that the runner can process the delivered responses before the next write starts. */
   turn(): void
-  /** Something was delivered that needed no write. */
+  /** Schedules a runner turn after responses were delivered without a call to `turn`. */
   wake(): void
   failed(error: unknown): void
 }
@@ -28,12 +28,12 @@ interface Append {
 type Job =
   | Append
   | { readonly type: 'mark'; readonly meta: SnapshotMeta }
-  /** What is known to be committed is to outlive a crash. */
+  /** Makes the current commit index durable. */
   | { readonly type: 'commit'; readonly done: Deferred<void> }
 
 /**
- * The log writer: at most one write under way, and the next one takes everything that queued meanwhile (group commit
- * without a timer). Entries reach the core's memory, and promises leave, only behind the sync (thesis §3.8).
+ * The log writer. At most one write is in flight, and the next write takes everything queued meanwhile (group commit without a
+ * timer). Entries reach the core's storage, and acknowledgements and votes are sent, only after the sync (thesis §3.8).
  */
 export class Appender {
   readonly #disk: RaftDisk
@@ -49,7 +49,7 @@ export class Appender {
   #stopped = false
   #failed = false
   #writingSinceMs: number | undefined
-  /** The newest that was asked for; ahead of the disk only in its commit index, which a restart finds again. */
+  /** The latest requested hard state. Only its commit index may stay unwritten, because a restarted peer can relearn it. */
   #hardState: HardState
   #durable: HardState
 
@@ -62,7 +62,7 @@ export class Appender {
     this.#durable = hardState
   }
 
-  /** Of each write with its sync, from when it was asked for. */
+  /** Duration of each write including its sync, measured from when the write was issued. */
   get fsyncSeconds(): Summary {
     return this.#fsyncSeconds.summary
   }
@@ -83,8 +83,10 @@ export class Appender {
   }
 
   /**
-   * Resolves once the present commit index is durable, and never where the disk fails. A configuration counts when it is known to be
-   * committed: who alone is left of two voters, and has forgotten that, waits for the other one's vote for ever.
+   * Resolves once the current commit index is durable. Never resolves if the disk fails.
+   *
+   * A configuration takes effect only when it is known to be committed. If the remaining one of two voters lost that commit
+   * index, it would wait forever for the removed voter's vote.
    */
   committed(): Promise<void> {
     const done = deferred()
@@ -94,12 +96,12 @@ export class Appender {
     return done.promise
   }
 
-  /** Since when the write under way is; undefined while there is none. */
+  /** Start time of the write in flight; undefined when idle. */
   get writingSinceMs(): number | undefined {
     return this.#writingSinceMs
   }
 
-  /** Starts on what is queued, if no write is under way. What needs no write is done before this returns. */
+  /** Starts the queued jobs unless a write is in flight. Jobs that need no write finish before this method returns. */
   kick(): void {
     if (this.#busy || this.#stopped || this.#queue.length === 0) return
     this.#busy = true
@@ -117,7 +119,7 @@ export class Appender {
     )
   }
 
-  /** Waits for the write under way; what is queued behind it stays undone and promised nothing. */
+  /** Waits for the write in flight. Queued appends are dropped, which is safe because they were never acknowledged. */
   async stop(): Promise<void> {
     this.#stopped = true
     await this.#running
@@ -131,7 +133,7 @@ export class Appender {
     const batches = this.#plan(jobs)
     if (batches.length > 0) await this.#write(batches)
     settle(jobs)
-    if (batches.length > 0 && this.#stopped) return 'written' // the runner is gone: nobody is told, nothing was promised
+    if (batches.length > 0 && this.#stopped) return 'written' // the runner has stopped, so send no acknowledgements
     const promises: Message[] = []
     const deliver = (): void => this.#hooks.respond(latestAcknowledgements(promises.splice(0)))
     for (const job of jobs) {
@@ -161,17 +163,19 @@ export class Appender {
       this.#writingSinceMs = undefined
     }
     this.#fsyncSeconds.add((this.#clock.now() - askedAtMs) / 1_000)
-    // What was written: a later word may have said no more than how much is committed.
+    // Use the state that was actually written. `#hardState` may have a newer commit index.
     this.#durable = batches.at(-1)?.hardState ?? this.#durable
   }
 
-  /** Everything queued, but nothing behind an install: the state machine must be replaced first. */
+  /** Takes the queued jobs up to the first snapshot install. Later jobs must wait until the state machine is replaced. */
   #take(): readonly Job[] {
     const install = this.#queue.findIndex((job) => job.type === 'append' && job.message.snapshot !== null)
     return this.#queue.splice(0, install < 0 ? this.#queue.length : install + 1)
   }
 
-  /** What must be written. A commit index alone is not: it rides with the next batch (thesis §3.8: it may be lost). */
+  /**
+   * Builds the batches to write. A change of only the commit index waits for the next batch (thesis §3.8: it is safe to lose).
+   */
   #plan(jobs: readonly Job[]): readonly WalBatch[] {
     const batches: WalBatch[] = []
     for (const job of jobs) {
@@ -212,7 +216,7 @@ export class Appender {
     this.#hooks.respond(latestAcknowledgements(all.flatMap(({ responses }) => responses)))
   }
 
-  /** What can be written behind an install that is under way. Marks and commit indexes can wait. */
+  /** Takes the appends that can be written during a snapshot install. Mark and commit jobs stay queued. */
   #takeAppends(): readonly Append[] {
     const next = this.#queue.findIndex((job) => job.type === 'append' && job.message.snapshot !== null)
     const ready = next < 0 ? this.#queue : this.#queue.slice(0, next)
@@ -221,8 +225,8 @@ export class Appender {
   }
 
   /**
-   * Writes on and gives votes while a large state is restored: the others may need this one to elect a leader. Everything else that was
-   * promised waits until the work is done; resolves then with what was written.
+   * Keeps writing and voting while a large snapshot is restored, because an election may need this peer's vote. All other
+   * responses wait for the restore. Resolves with the messages written meanwhile.
    */
   async #voteDuring(work: Promise<void>): Promise<readonly Message[]> {
     const written: Message[] = []
@@ -246,7 +250,7 @@ export class Appender {
         this.#hooks.wake()
       }
     } finally {
-      // Whatever the disk says, nobody writes into the host's machine any more when this is over.
+      // Wait for the restore even after a disk error, so that nothing modifies the state machine after this method returns.
       await over.catch(() => undefined)
     }
     await over

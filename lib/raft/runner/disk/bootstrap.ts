@@ -1,4 +1,4 @@
-/** How a peer's log begins, and what a state machine found on disk must have to do with it. */
+/** Creates a peer's initial log, and aligns the state machine with the log at startup. */
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../../base/clock.js'
@@ -15,7 +15,9 @@ import {
 import { corrupt, type RaftDisk, type WalBatch, type WalContents } from '../../wal/index.js'
 import type { StateMachine } from '../state-machine.js'
 
-/** The log of a cluster starts with its first members, one change each: whoever joins later reads it from there. */
+/**
+ * A cluster's log starts with one configuration change per initial member. Peers that join later learn the members from there.
+ */
 export function bootstrapBatch({
   voters,
   learners,
@@ -36,7 +38,7 @@ export function bootstrapBatch({
   return { entries, hardState: { term: 1, vote: 0, commit: entries.length } }
 }
 
-/** Writes the first entries of a new log. A crash before leaves a new log, which is begun again. */
+/** Writes the first entries of a new log. After a crash before the write, the log is still empty and is bootstrapped again. */
 export async function beginLog(disk: RaftDisk, found: WalContents, bootstrap: ConfState | undefined): Promise<WalContents> {
   if (bootstrap === undefined || found.hardState !== undefined) return found
   const { entries, hardState } = bootstrapBatch(bootstrap)
@@ -45,7 +47,7 @@ export async function beginLog(disk: RaftDisk, found: WalContents, bootstrap: Co
   return { hardState, snapshot: undefined, entries }
 }
 
-/** The core's memory of what the log holds. */
+/** Loads the log's contents into the core's in-memory storage. */
 export function loadStorage({ hardState, snapshot, entries }: WalContents): MemoryStorage {
   return new MemoryStorage({
     entries,
@@ -54,12 +56,12 @@ export function loadStorage({ hardState, snapshot, entries }: WalContents): Memo
   })
 }
 
-/** A snapshot as the core and its messages know it: the contents travel beside. */
+/** A snapshot without data, as the core and its messages use it. The contents are transferred separately. */
 export function coreSnapshot({ index, term, confState }: Omit<Snapshot, 'data'>): Snapshot {
   return { index, term, confState, data: new Uint8Array(0) }
 }
 
-/** Of a raft directory, open or only looked at. */
+/** The log of a raft directory that was either opened or inspected read-only. */
 export interface FoundLog {
   readonly dir: string
   readonly contents: WalContents
@@ -67,8 +69,8 @@ export interface FoundLog {
 }
 
 /**
- * Brings a machine that is behind the snapshot up to it, and one with a `reachedIndex` up to what is committed; refuses one that is ahead
- * of the log.
+ * Restores the snapshot if the machine is older. If the machine has a `reachedIndex`, also applies the committed entries. Refuses
+ * a machine that is ahead of the log.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE, or what the machine's `restore` and `apply` throw
  */
 export async function alignMachine(
@@ -91,13 +93,13 @@ export async function alignMachine(
     await machine.restore(disk.readSnapshot(snapshot), { index: snapshot.index, term: snapshot.term })
   }
   if (reachedIndex === undefined) return
-  // What was applied was committed, though the log may not say so yet.
+  // Applied entries are committed, even if the stored commit index is lower.
   const lastCommitted = Math.max(reachedIndex, hardState?.commit ?? 0)
   const due = entries.filter(({ index }) => index > machine.appliedIndex && index <= lastCommitted)
   await applyAll(machine, due, clock)
 }
 
-/** Others get their turn on the thread after this long. */
+/** Applying yields to the event loop after this long. */
 const sliceMs = 8
 
 async function applyAll(machine: StateMachine, entries: readonly Entry[], clock: Pick<Clock, 'now'>): Promise<void> {

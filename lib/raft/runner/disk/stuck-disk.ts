@@ -1,18 +1,19 @@
 import type { RaftId, RawNode } from '../../core/index.js'
 
 export interface StuckDiskWorld {
-  /** What one write may take before the leader goes. */
+  /** How long one write may take before the leader transfers leadership. */
   readonly patienceMs: number
-  /** Since when the write under way is; undefined while there is none. */
+  /** Start time of the write in flight; undefined when idle. */
   writingSinceMs(): number | undefined
-  /** Other voters that answer. */
+  /** The other voters that are reachable. */
   heirs(): readonly RaftId[]
   readonly node: Pick<RawNode, 'status' | 'transferLeader'>
 }
 
 /**
- * A leader whose disk hangs keeps its followers' trust: heartbeats need no disk, and they commit without it. It applies nothing and
- * answers nobody, so it hands over to whoever has most of the log; again after a while, if that one could not.
+ * Transfers leadership to the most up-to-date voter when the leader's disk hangs, and retries every `patienceMs`. Such a leader
+ * cannot apply entries or answer clients. Its followers would never replace it, because heartbeats need no disk and they can
+ * commit without the leader.
  */
 export class StuckDisk {
   readonly #world: StuckDiskWorld

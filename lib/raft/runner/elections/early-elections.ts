@@ -1,7 +1,7 @@
 import type { Random } from '../../../base/random.js'
 import type { BasicStatus } from '../../core/index.js'
 
-/** Early questions in a row; if answers take longer than these waits, asking again only throws them away. */
+/** Limit on consecutive early campaigns. If responses take longer than the early waits, further retries only discard them. */
 const earlyMax = 2
 
 export interface ImpatienceParts {
@@ -13,26 +13,27 @@ export interface ImpatienceParts {
 }
 
 /**
- * A candidate whom nobody answered well asks again before its next election timeout. Two who asked at once have split the vote, or
- * a voter's clock was a tick behind and it still held to its leader; either would cost another one to two timeouts. It waits three
- * to six tenths of a timeout, then twice that, then as long as ever. What it asks for is a pre-vote: nobody's term grows, and voters
- * that hear a leader do not answer (thesis §9.6).
+ * Lets an unsuccessful candidate retry before its next election timeout. The vote may have been split, or a voter may have been
+ * one tick short of giving up on its leader. Either case would otherwise cost another one to two timeouts.
+ *
+ * The first wait is 0.3 to 0.6 timeouts, the second is twice that, and then the normal timeout applies. Retries are pre-votes, so
+ * no term increases and voters with an active leader ignore them (thesis §9.6).
  */
 export class Impatience {
   readonly #parts: ImpatienceParts
   #early = 0
   #state: BasicStatus['raftState'] = 'StateFollower'
-  /** Ticks until it asks again; undefined while it has not asked. */
+  /** Ticks until the next retry; undefined when this peer is not campaigning. */
   #left: number | undefined
 
   constructor(parts: ImpatienceParts) {
     this.#parts = parts
   }
 
-  /** After each tick of the core. */
+  /** Call after each tick of the core. */
   tick(): void {
     const { raftState, lead } = this.#parts.status()
-    // Who has just won the pre-votes asks for votes: those answers have their whole time too.
+    // Restart the wait when a pre-candidate becomes a candidate, so that the real votes also get the full time.
     if (raftState !== this.#state) this.#left = undefined
     this.#state = raftState
     if (raftState !== 'StatePreCandidate' && raftState !== 'StateCandidate') {

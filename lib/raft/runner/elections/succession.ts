@@ -1,24 +1,24 @@
 import type { Clock } from '../../../base/clock.js'
 import { type RaftId, Succession, type SuccessionCore } from '../../core/index.js'
 
-/** Voters with the same evidence ask one after the other, this far apart: together they would split the vote. */
+/** Delay between the campaigns of voters that saw the leader die. Campaigning simultaneously would split the vote. */
 const staggerMs = 40
 
-/** Fast failover by the clock; what it decides is in the core. */
+/** The timer for fast failover. The decisions are made in core/succession.ts. */
 export class SuccessionTurns {
   readonly #succession: Succession
   readonly #clock: Clock
   readonly #act: (turn: () => void) => void
   #cancelTurn: (() => void) | undefined
 
-  /** @param act Carries out what was decided, from a timer */
+  /** @param act Runs the turn when its timer fires. */
   constructor(node: SuccessionCore, clock: Clock, act: (turn: () => void) => void) {
     this.#succession = new Succession(node)
     this.#clock = clock
     this.#act = act
   }
 
-  /** This peer's process is dead; may be told again as long as it is. */
+  /** Reports that the process of `id` is dead. May be called repeatedly. */
   dead(id: RaftId): void {
     const turn = this.#succession.dead(id)
     if (turn === undefined) return

@@ -9,7 +9,7 @@ export interface TakeoverWatch {
   readonly timeoutMs: number
   readonly clock: Clock
   observe(listener: (event: RaftEvent) => void): () => void
-  /** Rejects when there is nothing more to wait for. */
+  /** Rejects when the runner ends, which cancels the wait. */
   readonly over: Promise<never>
 }
 

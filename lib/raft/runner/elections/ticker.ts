@@ -2,10 +2,10 @@ import type { Clock } from '../../../base/clock.js'
 import { type Summary, Tally } from '../summary.js'
 
 /**
- * The clock as the core knows it. After a stall one tick passes, not all that were missed, and it passes only once
- * what had arrived meanwhile was read: a process that slept must not take its own sleep for another's death.
+ * Drives the core's logical clock. After a stall only one tick fires, and only after pending input has been read. Otherwise a
+ * stalled process would mistake its own pause for the failure of another peer.
  *
- * A timer never comes early, but its tick may come late, and the next one in time: n ticks last at least n - 2 periods.
+ * Timers never fire early, but one tick may be late and the next on time. So n ticks last at least n - 2 periods.
  */
 export class Ticker {
   readonly #clock: Clock
@@ -14,7 +14,7 @@ export class Ticker {
   #cancel: (() => void) | undefined
   #lastMs = 0
   #immediate: NodeJS.Immediate | undefined
-  /** Ticks that never passed because the process was busy or asleep. */
+  /** Number of ticks skipped because the process was busy or suspended. */
   missed = 0
   readonly #lagSeconds = new Tally()
 
@@ -24,7 +24,7 @@ export class Ticker {
     this.#tick = tick
   }
 
-  /** By how much ticks came later than they were due. */
+  /** How late the ticks fired. */
   get lagSeconds(): Summary {
     return this.#lagSeconds.summary
   }
@@ -47,7 +47,7 @@ export class Ticker {
     this.#lastMs = nowMs
     this.missed += Math.max(0, elapsed - 1)
     if (this.#immediate !== undefined) return
-    // Immediates run after the poll phase: what is in the sockets is stepped first.
+    // Immediates run after the poll phase, so messages waiting in the sockets are stepped before the tick.
     this.#immediate = setImmediate(() => {
       this.#immediate = undefined
       this.#lagSeconds.add(Math.max(0, this.#clock.now() - dueMs) / 1_000)

@@ -9,13 +9,13 @@ export interface ApplierHooks {
   command(entry: Entry, result: unknown): void
   /** An entry without data: the first of a term, or a conf change that was refused. */
   empty(entry: Entry): void
-  /** A configuration change is due; the configuration in force after it. */
+  /** Applies a configuration change and returns the resulting configuration. */
   conf(entry: Entry): ConfState
-  /** To be delivered: everything before is applied. */
+  /** Delivers responses once their entries are applied. */
   respond(responses: readonly Message[]): void
 }
 
-/** Committed entries to the state machine: in order, each once, in slices so that heartbeats get their turn. */
+/** Applies committed entries in order, exactly once. Works in time slices so that heartbeats are not delayed. */
 export class Applier {
   readonly #machine: StateMachine
   readonly #clock: Clock
@@ -23,15 +23,15 @@ export class Applier {
   readonly #queue: Message[] = []
   /** Entries of the queue's head that are done. */
   #done = 0
-  /** The machine reflects everything up to here already: it found it on its own disk. */
+  /** The machine already contains the entries up to this index, so they are not applied again. */
   #machineIndex: number
-  /** A snapshot at this index is on its way in. All that is queued comes before it: it waits, and then only passes through. */
+  /** Index of the snapshot being installed. Queued entries precede it, so they wait and are then skipped. */
   #restoringTo = 0
   #appliedIndex: number
   #appliedTerm: number
   #conf: ConfState
   #notifiedIndex: number
-  /** Bytes of all entries applied in this life. */
+  /** Bytes of all entries applied since the runner was opened. */
   appliedBytes = 0
   appliedEntries = 0
   readonly #applySeconds = new Tally()
@@ -70,7 +70,7 @@ export class Applier {
     return this.#appliedIndex >= this.#machineIndex && this.#restoringTo <= this.#appliedIndex
   }
 
-  /** Of each slice that applied something. */
+  /** Duration of each time slice that applied entries. */
   get applySeconds(): Summary {
     return this.#applySeconds.summary
   }
@@ -92,7 +92,7 @@ export class Applier {
     for (let count = 0; this.#queue.length > 0; ) {
       const head = this.#queue[0] as Message
       while (this.#done < head.entries.length) {
-        // After each one: a single command may change thousands of rows.
+        // Check the time after every entry, because a single command may change thousands of rows.
         if (count++ > 0 && this.#clock.now() >= untilMs) {
           this.#notify()
           return true
@@ -107,7 +107,7 @@ export class Applier {
     return false
   }
 
-  /** The core has taken a snapshot into its log; the machine gets it as soon as it is durable, and nothing before. */
+  /** Pauses applying until the snapshot that the core accepted is durable and restored. */
   restoring(index: number): void {
     this.#restoringTo = index
   }

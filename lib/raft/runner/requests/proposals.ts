@@ -10,11 +10,11 @@ export interface WaitOptions {
 }
 
 export interface ProposeOptions extends WaitOptions {
-  /** Given back in ERR_SKEIN_OUTCOME_UNKNOWN; whoever applies can tell a retry by it. Default: term and index. */
+  /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
   readonly requestId?: string
 }
 
-/** Who proposed, from the call to the answer. One object and one promise each: there are tens of thousands a second. */
+/** A pending proposal. Kept to one object and one promise, because there can be tens of thousands per second. */
 export class Proposal {
   readonly promise: Promise<unknown>
   readonly #options: ProposeOptions
@@ -43,7 +43,7 @@ export class Proposal {
     return this.#options.requestId
   }
 
-  /** What the caller's signal does from now on. */
+  /** Sets or replaces the handler of the caller's abort signal. */
   onAbort(act: () => void): void {
     const { signal } = this.#options
     if (signal === undefined) return
@@ -73,13 +73,13 @@ interface Waiter {
   readonly proposal: Proposal
 }
 
-/** Who waits for which index. An entry that entered the log may happen as long as nobody has seen it not to: the outcome is unknown. */
+/** Pending proposals by log index. An appended entry may still commit, so a wait that ends early has an unknown outcome. */
 export class Proposals {
   readonly #clock: Clock
   readonly #waiting = new Map<number, Waiter>()
   readonly #commitSeconds = new Tally()
   committed = 0
-  /** Definitely not done, whoever found out. */
+  /** Proposals that definitely did not take effect. Proposer and the runner also increment this count. */
   refused = 0
   unknown = 0
 
@@ -87,7 +87,7 @@ export class Proposals {
     this.#clock = clock
   }
 
-  /** From the call to the result, of those that were committed. */
+  /** Time from call to result, for committed proposals. */
   get commitSeconds(): Summary {
     return this.#commitSeconds.summary
   }
@@ -123,7 +123,7 @@ export class Proposals {
     waiter.proposal.reject(error)
   }
 
-  /** Leadership or the runner is gone: what is in the log may be committed by others, or never. */
+  /** Fails all proposals after a step-down or stop. Their outcome is unknown, because another leader may commit them. */
   failAll(why: string, cause?: unknown): void {
     for (const index of [...this.#waiting.keys()]) this.#unknown(index, why, cause)
   }

@@ -4,7 +4,7 @@ import type { ResolvedRunnerOptions } from '../options.js'
 import { Proposal, type Proposals, type ProposeOptions } from './proposals.js'
 import { aborted, busy, proposalRefused, tooLarge } from './refusals.js'
 
-/** Commands that go before the core together, so that one append message carries them, and one frame of a link the message. */
+/** Limits on one batch of commands, so that the batch fits in one append message and one link frame. */
 const togetherMaxBytes = 48 * 1024
 const togetherMax = 512
 
@@ -14,8 +14,8 @@ interface Command {
 }
 
 /**
- * Puts proposals before the core, or says why not; who was put waits in `Proposals` for the result. Commands wait for the end of
- * the turn and go together: the core sends for each proposal it is given, and this way it is given few.
+ * Submits proposals to the core or rejects them. Accepted proposals wait in `Proposals`. Commands are batched per turn, because
+ * the core sends an append for every call.
  */
 export class Proposer {
   readonly #node: RawNode
@@ -29,7 +29,7 @@ export class Proposer {
     this.#proposals = proposals
   }
 
-  /** Takes a command; `flush` puts it before the core. */
+  /** Queues a command until the next `flush`. */
   command(data: Uint8Array, o: ProposeOptions): Promise<unknown> {
     const { maxEntryBytes } = this.#options
     if (data.length === 0 || data.length > maxEntryBytes) throw tooLarge(data.length, maxEntryBytes)
@@ -39,7 +39,10 @@ export class Proposer {
     return proposal.promise
   }
 
-  /** Behind all commands taken so far, what makes the core append exactly one entry. @throws {SkeinBug} the core is broken */
+  /**
+   * Flushes the queued commands, then calls `propose`, which must append exactly one entry.
+   * @throws {SkeinBug} the core is broken
+   */
   put(propose: () => void, o: ProposeOptions): Promise<unknown> {
     this.flush()
     const proposal = this.#admit(o)
@@ -49,24 +52,27 @@ export class Proposer {
     return proposal.promise
   }
 
-  /** Puts all commands before the core. @throws {SkeinBug} the core is broken */
+  /**
+   * Submits all queued commands to the core.
+   * @throws {SkeinBug} the core is broken
+   */
   flush(): void {
     if (this.#commands.length === 0) return
     const commands = this.#commands.filter(({ proposal }) => !proposal.isSettled)
     this.#commands = []
     for (const together of batchesOf(commands)) {
       if (this.#propose(together) === undefined || together.length === 1) continue
-      // Some may fit where all do not; and whoever is refused hears why.
+      // Retry one by one. Some commands may fit individually, and the others get their own error.
       for (const command of together) this.#propose([command])
     }
   }
 
-  /** What waits for the next flush will not be proposed. */
+  /** Rejects the commands that are still queued. */
   refuse(error: unknown): void {
     for (const { proposal } of this.#commands.splice(0)) if (!proposal.isSettled) this.#reject(proposal, error)
   }
 
-  /** A single command that is refused is told so; several are left to the caller. */
+  /** Returns the refusal, if any. A single refused command is rejected here, but a refused batch is left to the caller. */
   #propose(commands: readonly Command[]): unknown {
     const refusal = this.#refusalOf(() => this.#node.proposeAll(commands.map(({ data }) => data)))
     const firstIndex = this.#node.lastIndex() + 1 - commands.length

@@ -6,19 +6,19 @@ import type { WaitOptions } from './proposals.js'
 import { Reads } from './reads.js'
 import { aborted, busy, noQuorum, withoutLease } from './refusals.js'
 
-/** Who may look at the state machine, and when: after a round that confirmed the leader, or by its lease. */
+/** Decides when the state machine may be read: after a quorum confirmed the leader, or under the leader's lease. */
 export class Reader {
   readonly #node: RawNode
   readonly #options: ResolvedRunnerOptions
   readonly #applier: Applier
   readonly #wake: () => void
   readonly #reads: Reads
-  /** Reads that the leader answered without asking anybody. */
+  /** Reads that the leader served from its lease. */
   byLease = 0
   /** Reads that a majority confirmed. */
   confirmedCount = 0
 
-  /** @param wake What waits shall be asked for soon */
+  /** @param wake Schedules a runner turn, which submits the waiting reads. */
   constructor(node: RawNode, options: ResolvedRunnerOptions, applier: Applier, wake: () => void) {
     this.#node = node
     this.#options = options
@@ -38,14 +38,14 @@ export class Reader {
     this.confirmedCount++
   }
 
-  /** Looks in the same turn in which the lease is known to hold, or else after a round. */
+  /** Calls `look` in the same turn as a successful lease check, or else after a confirmation round. */
   async lookByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
     if (!this.#options.leaseReads) throw withoutLease()
     const deadlineAtMs = this.#deadlineOf(o)
     const index = this.#node.leaseIndex(this.#moment())
     if (index !== undefined) {
       if (index > this.#applier.appliedIndex) await this.#wait(deadlineAtMs, o.signal, index)
-      // Applying took its time, and the process may have been stopped: the clock decides now, and nothing comes before the look.
+      // The lease may have expired during the wait. Check it again, with no await between the check and the read.
       if (this.#node.leaseIndex(this.#moment()) !== undefined) {
         this.byLease++
         return look()
@@ -56,17 +56,17 @@ export class Reader {
     return look()
   }
 
-  /** What the core made is about to leave. */
+  /** Records the send time of the heartbeats that the core has produced. */
   leaves(): void {
     if (this.#options.leaseReads) this.#node.heartbeatsLeave(this.#moment())
   }
 
-  /** Asks for those that came since the last round began. */
+  /** Starts a round for the reads that arrived since the last round began. */
   ask(): void {
     this.#ask(this.#reads.nextRound())
   }
 
-  /** Whoever was asked may lead no more. */
+  /** Repeats the request, because the leader may have changed. */
   askAgain(): void {
     this.#ask(this.#reads.askAgain())
   }
@@ -88,7 +88,7 @@ export class Reader {
     this.#reads.failAll(error)
   }
 
-  /** @param index To be applied, if it is known already */
+  /** @param index The read index, if already known. */
   #wait(deadlineAtMs: number, signal: AbortSignal | undefined, index?: number): Promise<void> {
     if (signal?.aborted) throw aborted('read')
     if (this.#reads.size >= this.#options.maxPendingReads) throw busy('maxPendingReads')

@@ -2,7 +2,7 @@ import { deferred } from '../../../base/deferred.js'
 import type { ReadState } from '../../core/index.js'
 
 interface Waiter {
-  /** The round that confirms it; 0 while it is not part of one. */
+  /** The round that confirms this read; 0 until it joins one. */
   round: number
   /** Index to be applied; known once confirmed. */
   index: number | undefined
@@ -11,11 +11,11 @@ interface Waiter {
 }
 
 /**
- * Linearizable reads: who waits for a quorum to confirm the leader, then for the confirmed index to be applied
- * (thesis §6.4). All that come while a round is under way share the next one.
+ * Pending linearizable reads. Each waits for a quorum to confirm the leader, then for the read index to be applied (thesis §6.4).
+ * Reads that arrive during a round share the next round.
  */
 export class Reads {
-  /** Tells our rounds from those of an earlier life of this peer. */
+  /** Distinguishes our rounds from rounds started before a restart. */
   readonly #prefix: Uint8Array
   #waiting: Waiter[] = []
   #round = 0
@@ -31,7 +31,7 @@ export class Reads {
     return this.#waiting.length
   }
 
-  /** @param index To be applied, if it is known already */
+  /** @param index The read index, if already known. */
   wait(deadlineAtMs: number, signal: AbortSignal | undefined, aborted: () => unknown, index?: number): Promise<void> {
     const { promise, resolve, reject } = deferred()
     const waiter: Waiter = {
@@ -53,19 +53,19 @@ export class Reads {
     return promise
   }
 
-  /** The context to ask the core with, if it is time to ask. */
+  /** The `readIndex` context of a new round; undefined if no round is due. */
   nextRound(): Uint8Array | undefined {
     if (this.#roundOpen || !this.#waiting.some(({ round, index }) => round === 0 && index === undefined)) return undefined
     return this.#open()
   }
 
-  /** A tick passed; the context to ask again with, when the round was not answered for `patienceTicks`. */
+  /** Counts a tick. Returns the context for a retry once the round has gone unanswered for `patienceTicks`. */
   tick(patienceTicks: number): Uint8Array | undefined {
     if (!this.#roundOpen || ++this.#ticksOpen < patienceTicks) return undefined
     return this.askAgain()
   }
 
-  /** The leader changed: whoever was asked may never answer. */
+  /** Opens a new round for the unconfirmed reads, because the previous request may never be answered. */
   askAgain(): Uint8Array | undefined {
     if (this.#waiting.some(({ index }) => index === undefined)) return this.#open()
     this.#roundOpen = false
@@ -112,7 +112,7 @@ export class Reads {
     this.#round++
     this.#roundOpen = true
     this.#ticksOpen = 0
-    // Those of an earlier round keep it: its late answer serves them too, and so does this round's.
+    // Reads from an earlier round keep their number, so that a response to either round confirms them.
     for (const waiter of this.#waiting) if (waiter.round === 0) waiter.round = this.#round
     const context = Buffer.alloc(16)
     context.set(this.#prefix)

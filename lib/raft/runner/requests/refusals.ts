@@ -1,4 +1,4 @@
-/** The words of every "no" of a runner. "Definitely not" and "nobody knows" have different codes. */
+/** The runner's errors. A definite failure and an unknown outcome have different codes. */
 import { SkeinError } from '../../../base/errors.js'
 import { type BasicStatus, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
@@ -36,7 +36,7 @@ export function aborted(what: string): SkeinError<'ERR_SKEIN_ABORTED'> {
   return new SkeinError('ERR_SKEIN_ABORTED', `${what}: the caller's signal was aborted`, { what })
 }
 
-/** After a failure of the disk its own error says more. */
+/** Prefers the error that stopped the peer, such as a disk failure, because it is more informative. */
 export function stopped(cause?: unknown): SkeinError {
   if (cause instanceof SkeinError) return cause
   return new SkeinError(
@@ -64,14 +64,14 @@ export function noQuorum({ voters, reachable }: QuorumStatus): SkeinError<'ERR_S
   })
 }
 
-/** Why the core did not take a proposal, for the proposer; anything else as it is. */
+/** Converts a dropped proposal into the error for its proposer. Other errors pass through. */
 export function proposalRefused(error: unknown, status: BasicStatus): unknown {
   if (!(error instanceof RaftError) || error.code !== 'ERR_PROPOSAL_DROPPED') return error
   switch (error.reason) {
     case 'too-much-uncommitted':
       return busy('maxUncommittedBytes')
     case 'transferring':
-      // As good as none: the heir can be asked in a moment.
+      // Report no leader. The caller can retry shortly and find the new one.
       return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this peer hands its leadership over', { leader: undefined })
     default:
       return notLeader(status)

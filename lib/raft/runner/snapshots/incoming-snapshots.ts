@@ -7,7 +7,7 @@ import { decodeRequest, encodeAnswer, type PieceRequest } from './piece-codec.js
 import { type Answer, PieceReceiver } from './piece-protocol.js'
 
 const debug = createDebug('skein:raft')
-/** Pieces that may wait for the one that is written; a sender has two under way. */
+/** Limit on queued pieces. A well-behaved sender has two in flight. */
 const waitingMax = 16
 
 type Offer = Extract<PieceRequest, { readonly type: 'offer' }>
@@ -19,14 +19,16 @@ export interface IncomingParts {
   /** The message that announces a snapshot. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE and others: it is not for us */
   open(from: RaftId, frame: Uint8Array): SnapshotMessage
   position(): { readonly term: number; readonly commit: number }
-  /** It is durable, or was here already: the core may hear of it. */
+  /** Passes the snapshot message to the core, once the file is durable or not needed. */
   stored(message: SnapshotMessage): void
 }
 
 /**
- * Snapshots on their way in, one at a time: stored before the core hears of them. What came stays through broken links,
- * restarts and changes of leader, as long as the next offer is of the same bytes. A full or failing disk costs the file and
- * its sender a refusal, not this peer its life: nobody was promised anything yet, and the space is the log's again.
+ * Receives one snapshot at a time and stores it before notifying the core. A partial file survives broken links, restarts and
+ * leader changes, provided that the next offer has the same digest.
+ *
+ * On a disk error the file is deleted to free space for the log, and the sender is refused. The peer keeps running, because it
+ * has not acknowledged the snapshot.
  */
 export class IncomingSnapshots {
   readonly #parts: IncomingParts
@@ -59,7 +61,7 @@ export class IncomingSnapshots {
       throw new SkeinError('ERR_SKEIN_BUSY', 'too many pieces of snapshots wait', { limit: 'pieces' })
     this.#waiting++
     const answer = this.#last.then(() => this.#answer(from, request))
-    // Whoever asked hears of an error; the next piece does not.
+    // An error goes to this piece's sender and must not fail the next piece.
     this.#last = answer.catch(() => undefined)
     try {
       return encodeAnswer(await answer)
@@ -68,7 +70,7 @@ export class IncomingSnapshots {
     }
   }
 
-  /** Takes nothing more; resolves when nothing is written any more. What came stays for another life. */
+  /** Refuses further pieces and waits for the current write. The partial file is kept for the next start. */
   async end(reason: unknown): Promise<void> {
     this.#stopped ??= { reason }
     await this.#last
@@ -131,7 +133,7 @@ export class IncomingSnapshots {
     return { type: 'done' }
   }
 
-  /** Every piece was as its sender read it, and the whole is wrong all the same: nothing of it is kept. */
+  /** Discards the file and starts again when every piece arrived intact but the file fails verification. */
   async #startOver(digest: SnapshotDigest, error: unknown): Promise<Answer> {
     const offered = this.#offered
     await this.#drop(error)
@@ -144,7 +146,7 @@ export class IncomingSnapshots {
   async #drop(error: unknown): Promise<void> {
     debug('a snapshot that came in is dropped: %s', messageOf(error))
     this.#forget()
-    // A disk that will not even remove a file: it is found again, and refused again, at the next offer or start.
+    // If the removal fails too, the file is found and checked again at the next offer or start.
     await this.#parts.disk.dropIncomingSnapshot().catch(() => undefined)
   }
 

@@ -12,12 +12,12 @@ import { allocatePiece, decodeAnswer, encodeOffer, pieceBytes, pieceOf, sealPiec
 import { PieceSender, type SenderStep } from './piece-protocol.js'
 
 const debug = createDebug('skein:raft')
-/** Two: while one is written there, the next is on its way. */
+/** Pieces in flight. With two, one travels while the receiver writes the other. */
 const window = 2
-/** After so many setbacks in a row the core hears that it failed; it begins anew, perhaps with a newer snapshot. */
+/** Consecutive setbacks before failure is reported to the core, which then retries, possibly with a newer snapshot. */
 const setbacksMax = 8
 const pauses = { firstMs: 100, maxMs: 5000 }
-/** A piece that is not answered for so long is lost. */
+/** A piece counts as lost if it is not answered within this time. */
 const answerMs = 30_000
 
 export interface OutgoingParts {
@@ -29,7 +29,7 @@ export interface OutgoingParts {
   frame(message: Message): Uint8Array
   /** Carries one piece on a path of its own; resolves with the peer's answer. */
   carry(to: RaftId, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
-  /** Up to where that peer has the log; undefined when nobody waits for it: it is no member, or was not heard for long. */
+  /** The peer's match index; undefined if the peer is not a member or has been silent too long. */
   matchOf(to: RaftId): number | undefined
   /** Sending ended; `error` only when it failed. */
   sent(to: RaftId, error: string | undefined): void
@@ -37,7 +37,7 @@ export interface OutgoingParts {
   damaged(id: SnapshotId): void
 }
 
-/** A snapshot on its way, for people. */
+/** Progress of a snapshot transfer, for status output. */
 export interface SnapshotTransfer {
   readonly peer: RaftId
   readonly direction: 'out' | 'in'
@@ -53,15 +53,15 @@ interface Sending {
   pieces: PieceSender | undefined
 }
 
-/** Snapshots on their way out, one at a time to each peer: from the file, piece by piece, no faster than allowed. */
+/** Sends snapshot files in pieces, at a limited rate and one at a time per peer. */
 export class OutgoingSnapshots {
   readonly #parts: OutgoingParts
   readonly #sending = new Map<RaftId, Sending>()
-  /** What arrived whole and is being taken in: that may last longer than the way. */
+  /** By peer, the index of a delivered snapshot that is still being installed. Installing may outlast the transfer. */
   readonly #arrived = new Map<RaftId, number>()
-  /** Failures since the last success, by peer: the core would ask for the next at once. */
+  /** Consecutive failures by peer. Used for backoff, because the core would retry immediately. */
   readonly #failures = new Map<RaftId, number>()
-  /** Pieces to all peers together leave at this pace. */
+  /** When the rate limit, shared by all peers, allows the next piece. */
   #paidUntilMs = 0
   sent = 0
   damaged = 0
@@ -70,7 +70,7 @@ export class OutgoingSnapshots {
     this.#parts = parts
   }
 
-  /** The oldest index that is on its way or being taken in: what follows it will be needed next. Undefined when nothing is. */
+  /** Index of the oldest snapshot being sent or installed, if any. Its receiver will need the entries after it. */
   get oldestIndex(): number | undefined {
     const indexes = [...this.#sending.values()].map(({ snapshot }) => snapshot.index)
     for (const [to, index] of this.#arrived) {
@@ -91,7 +91,7 @@ export class OutgoingSnapshots {
     }))
   }
 
-  /** Begins; what is on its way to that peer already is given up for it. */
+  /** Starts a transfer, aborting any earlier transfer to the same peer. */
   send(message: Message & { readonly snapshot: Snapshot }): void {
     const { to, snapshot } = message
     this.#sending.get(to)?.abort.abort()
@@ -103,12 +103,12 @@ export class OutgoingSnapshots {
     )
   }
 
-  /** Gives up what goes to peers that are not members any more. */
+  /** Aborts transfers to peers that are no longer members. */
   keepTo(conf: ConfState): void {
     for (const [to, { abort }] of this.#sending) if (!isMember(conf, to)) abort.abort()
   }
 
-  /** Gives up all: this peer does not lead any more, or ends. */
+  /** Aborts all transfers when this peer steps down or stops. */
   end(): void {
     for (const { abort } of this.#sending.values()) abort.abort()
     this.#sending.clear()
@@ -135,14 +135,14 @@ export class OutgoingSnapshots {
     }
   }
 
-  /** From an offer until it is done or something breaks. Throws only what no further round can mend. */
+  /** Runs one attempt, from the offer to completion or a setback. Throws only errors that a retry cannot fix. */
   async #round({ to, sending, pieces, digest, offer, reader }: Round): Promise<void> {
     const { signal: given } = sending.abort
     const broken = new AbortController()
     const signal = AbortSignal.any([given, broken.signal])
     const underWay = new Set<Promise<void>>()
     let isOver = false
-    /** Arrays of pieces that were answered: new ones for each would keep the collector busy, and it keeps everybody waiting. */
+    /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */
     const free: Buffer[] = []
     const ask = async (step: SenderStep, request: Buffer): Promise<void> => {
       const cancel = this.#parts.clock.after(answerMs, () => broken.abort(new Error(`no answer within ${answerMs} ms`)))
@@ -180,7 +180,7 @@ export class OutgoingSnapshots {
     given.throwIfAborted()
   }
 
-  /** Waits until so many bytes may leave. */
+  /** Waits until the rate limit allows sending `sizeBytes`. */
   async #pay(sizeBytes: number, signal: AbortSignal): Promise<void> {
     const nowMs = this.#parts.clock.now()
     const dueMs = Math.max(this.#paidUntilMs, nowMs)
@@ -202,7 +202,7 @@ export class OutgoingSnapshots {
     }
   }
 
-  /** The core hears of it only after a while: it would send the next one at once, and so for ever. */
+  /** Reports the failure after a backoff. Otherwise the core would retry in a tight loop. */
   #failed(to: RaftId, sending: Sending, error: unknown): void {
     if (this.#sending.get(to) !== sending) return
     if (isSkeinError(error, 'ERR_SKEIN_CORRUPT')) {
@@ -253,7 +253,7 @@ async function fill(
   return sealPiece(request, digest, offset)
 }
 
-/** A peer ignores a snapshot older than its own membership; the next one will list it. */
+/** Whether the snapshot predates the receiver's membership. The receiver would ignore it, so a newer one is needed. */
 export function isTooOldFor({ to, snapshot }: Message): boolean {
   return snapshot !== null && !isMember(snapshot.confState, to)
 }

@@ -1,5 +1,5 @@
 /**
- * What two peers say to each other about a snapshot's pieces ↔ bytes:
+ * Wire format of the snapshot transfer protocol:
  *
  *     request: u8 version | u8 kind | f64 index | f64 term | f64 size | u32 crc | f64 offset | u32 checksum of all else | bytes
  *     answer:  u8 version | u8 kind | f64 offset | code, line feed, words
@@ -12,7 +12,7 @@ import type { Answer } from './piece-protocol.js'
 
 /** Bytes of the file that travel together: few enough to be sent, checked and written within a millisecond or two. */
 export const pieceBytes = 512 * 1024
-/** More than this is refused unread: a piece, or an offer with its message. */
+/** Larger requests are refused without being decoded. */
 const requestLimitBytes = 4 * pieceBytes
 const answerLimitBytes = 4096
 const wordsMaxChars = 500
@@ -23,7 +23,7 @@ const answerHeadBytes = 10
 
 export type PieceRequest = {
   readonly digest: SnapshotDigest
-  /** All of it matches its checksum. */
+  /** Whether the request matches its checksum. */
   readonly isIntact: boolean
 } & (
   | /** `frame`: the leader's MsgSnap, which belongs to the file. */ { readonly type: 'offer'; readonly frame: Uint8Array }
@@ -40,7 +40,7 @@ export function encodePiece(digest: SnapshotDigest, offset: number, piece: Uint8
   return encodeRequest(1, digest, offset, piece)
 }
 
-/** An array for a piece of so many bytes; they go into `pieceOf` it, and then it is sealed. */
+/** Allocates a request buffer. Write the data into `pieceOf(buffer)`, then call `sealPiece`. */
 export function allocatePiece(sizeBytes: number): Buffer {
   return Buffer.allocUnsafeSlow(headBytes + sizeBytes)
 }
@@ -49,12 +49,15 @@ export function pieceOf(request: Buffer): Buffer {
   return request.subarray(headBytes)
 }
 
-/** What was put into it becomes a piece; the same array may become another one later. */
+/** Writes the header and checksum of a piece. The buffer may be reused later. */
 export function sealPiece(request: Buffer, digest: SnapshotDigest, offset: number): Buffer {
   return seal(request, 1, digest, offset)
 }
 
-/** The bytes in it are views. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION */
+/**
+ * The returned bytes are views into `request`.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION
+ */
 export function decodeRequest(request: Uint8Array): PieceRequest {
   const path = 'snapshot piece'
   refuseUnless(request, headBytes, requestLimitBytes, path)

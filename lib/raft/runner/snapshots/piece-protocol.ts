@@ -1,22 +1,22 @@
 /**
- * How a snapshot's file crosses in pieces, decided at both ends without time or I/O. The sender offers it; the receiver
- * says from which byte it wants it, and again with every piece it took. A piece that came damaged or out of turn is not
- * taken: the receiver says what it wants instead, and the sender goes back there. Whatever breaks, the sender offers again.
+ * The two state machines of a snapshot transfer, without time or I/O. The sender offers a file. The receiver answers the offer
+ * and each piece with the next offset that it needs. It rejects damaged or out-of-order pieces, and the sender rewinds. After any
+ * other failure the sender offers again.
  */
 import { assert } from '../../../base/assert.js'
 import type { SnapshotDigest } from '../../wal/index.js'
 
 export type Answer =
-  /** Taken; from this byte on it is wanted. */
+  /** Accepted. Continue from `offset`. */
   | { readonly type: 'want'; readonly offset: number }
-  /** Not taken; from this byte on it is wanted. */
+  /** Rejected. Resend from `offset`. */
   | { readonly type: 'again'; readonly offset: number }
-  /** All of it is durable and handed to the core, or was not needed. */
+  /** The snapshot is durable and was passed to the core, or was not needed. */
   | { readonly type: 'done' }
-  /** Not taken, and not now. */
+  /** The receiver cannot accept the snapshot now. */
   | { readonly type: 'refused'; readonly code: string; readonly message: string }
 
-/** What to send now. Its answer is told with its round: what belongs to a round that broke says nothing about the next. */
+/** The next request to send. Pass its `round` to `answered`, so that answers from a failed round are ignored. */
 export type SenderStep =
   | { readonly type: 'offer'; readonly round: number }
   | { readonly type: 'piece'; readonly round: number; readonly offset: number; readonly sizeBytes: number }
@@ -32,7 +32,7 @@ export class PieceSender {
   readonly #options: PieceSenderOptions
   #phase: 'offer' | 'offered' | 'sending' | 'going-back' | 'done' = 'offer'
   #round = 1
-  /** The receiver has all before. */
+  /** The receiver has every byte before this offset. */
   #wanted = 0
   #next = 0
   #unanswered = 0
@@ -52,7 +52,7 @@ export class PieceSender {
     return this.isDone ? this.#options.sizeBytes : this.#wanted
   }
 
-  /** How often something went wrong since the receiver last had more than ever before. */
+  /** Failures since the receiver last reached a new highest offset. */
   get setbacks(): number {
     return this.#setbacks
   }
@@ -81,7 +81,7 @@ export class PieceSender {
     else this.#onPiece(answer)
   }
 
-  /** The link broke, or the other end wants no more now: offers again. */
+  /** Ends the round after a link failure or refusal. The next step is a new offer. */
   broken(round: number): void {
     if (round !== this.#round || this.#phase === 'done') return
     this.#setbacks++
@@ -94,7 +94,7 @@ export class PieceSender {
     this.#phase = 'sending'
     this.#learn(offset)
     this.#next = offset
-    // It has every byte, and still is not done: it will say so when it is asked again.
+    // The receiver has every byte but did not report `done`. A new offer makes it finish.
     if (offset === this.#options.sizeBytes) this.broken(this.#round)
   }
 
@@ -108,7 +108,7 @@ export class PieceSender {
       this.#phase = 'going-back'
     }
     if (this.#unanswered > 0) return
-    // Whatever was on its way is answered: the last word says where to go on.
+    // No piece is in flight, so continue from the offset in the last answer.
     if (this.#phase === 'going-back') this.#phase = 'sending'
     if (this.#next >= this.#options.sizeBytes && this.#wanted === this.#options.sizeBytes) this.broken(this.#round)
     else if (this.#next > this.#wanted) this.#next = this.#wanted
@@ -137,12 +137,12 @@ export class PieceReceiver {
   #digest: SnapshotDigest | undefined
   #haveBytes = 0
 
-  /** What comes in; undefined when nothing does. */
+  /** The snapshot being received, if any. */
   get receiving(): { readonly digest: SnapshotDigest; readonly haveBytes: number } | undefined {
     return this.#digest && { digest: this.#digest, haveBytes: this.#haveBytes }
   }
 
-  /** This one is taken in from now on, instead of any other; so much of it is here. */
+  /** Switches to receiving this snapshot, of which `haveBytes` are already stored. */
   begin(digest: SnapshotDigest, haveBytes: number): 'whole' | Answer {
     this.#digest = digest
     this.#haveBytes = haveBytes

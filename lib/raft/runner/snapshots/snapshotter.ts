@@ -10,13 +10,13 @@ import type { StateMachine } from '../state-machine.js'
 import { Tally } from '../summary.js'
 
 const debug = createDebug('skein:raft')
-/** Entries behind a snapshot are a courtesy to peers a little behind; not at any price. */
+/** Memory limit on the entries kept from before a snapshot for slightly lagging peers. */
 const trailingBytesMax = 16 * 1024 * 1024
-/** While a snapshot is on its way, what follows it is no courtesy: without it the peer would need another one, for ever. */
+/** The higher limit during a transfer. Without the entries after its snapshot, the receiver would need new snapshots forever. */
 const awaitedBytesMax = 256 * 1024 * 1024
-/** A state is written again only when the log is worth it: a quarter of it, if it is larger than this. */
+/** A state above this size is snapshotted again only after the log has grown by a quarter of the state's size. */
 const smallStateBytes = 1024 * 1024
-/** Peers that apply the same entries would all pause for a snapshot at the same one: each draws its wait from so much of the whole. */
+/** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
 const shortestWait = 0.75
 
 export interface SnapshotterParts {
@@ -31,33 +31,33 @@ export interface SnapshotterParts {
   readonly trailingEntries: number
   /** The oldest snapshot that is on its way to a peer; undefined when none is. */
   sendingIndex(): number | undefined
-  /** The file is durable: let the log refer to it; `marked` follows. */
+  /** Records a durable snapshot file in the log. `marked` is called afterwards. */
   mark(meta: SnapshotMeta): void
   failed(error: unknown): void
 }
 
 /**
- * Keeps the log short: after so many entries the state machine's state becomes a file, the log refers to it, and what
- * it covers goes. A snapshot that fails costs space, not truth: the next one tries again.
+ * Keeps the log short: periodically writes the state to a file, marks the file in the log and compacts the covered entries. A
+ * failed snapshot only delays compaction until the next attempt.
  */
 export class Snapshotter {
   readonly #parts: SnapshotterParts
   #nextIndex: number
   #nextBytes: number
-  /** Fewer bytes than this are not worth a snapshot, however many entries they are. */
+  /** The entry count triggers no snapshot until `appliedBytes` reaches this value. */
   #worthBytes = 0
   #underWay = false
   #saving: Promise<void> = Promise.resolve()
   /** The chunk that is waited for. */
   #next: Deferred<IteratorResult<Uint8Array>> | undefined
   #stopped = false
-  /** Who asked for a snapshot that is not begun yet. */
+  /** Requests for a snapshot that has not started yet. */
   #asking: Deferred<number>[] = []
-  /** Who waits for the one under way. */
+  /** Requests waiting for the snapshot in progress. */
   #awaiting: Deferred<number>[] = []
   taken = 0
   failures = 0
-  /** From the captured state to the durable file. */
+  /** Time from capturing the state until the file is durable. */
   readonly seconds = new Tally()
 
   constructor(parts: SnapshotterParts) {
@@ -67,7 +67,7 @@ export class Snapshotter {
     this.#nextBytes = parts.everyBytes * wait
   }
 
-  /** Makes a snapshot due at once; resolves with its index once the log refers to it, rejects with what kept it from that. */
+  /** Requests an immediate snapshot. Resolves with its index once it is marked in the log. */
   request(): Promise<number> {
     if (this.#parts.applier.appliedIndex === 0) {
       return Promise.reject(
@@ -86,7 +86,7 @@ export class Snapshotter {
   startIfDue(): void {
     const { applier, machine, disk, storage, clock, mark } = this.#parts
     if (!this.#isDue() || this.#underWay || this.#stopped || !applier.canSnapshot) return
-    // A state that was installed is applied, and the log in memory does not begin behind it yet.
+    // An installed snapshot has been applied, but the in-memory log has not switched to it yet.
     if (disk.snapshotIndex > storage.snapshot().index) return
     const meta = { index: applier.appliedIndex, term: storage.term(applier.appliedIndex), confState: applier.conf }
     const beganMs = clock.now()
@@ -119,11 +119,11 @@ export class Snapshotter {
     debug('snapshot at %d failed: %s', index, messageOf(error))
   }
 
-  /** The log refers to it: memory and disk let go of what it covers. Stale: a newer one was installed meanwhile. */
+  /** Compacts memory and disk once the snapshot is marked. `stale` means that a newer snapshot was installed meanwhile. */
   marked(meta: SnapshotMeta, outcome: 'counts' | 'stale'): void {
     this.#underWay = false
     for (const asked of this.#awaiting.splice(0)) asked.resolve(meta.index)
-    if (this.#asking.length > 0) this.#nextIndex = 0 // what was installed or begun meanwhile does not answer them
+    if (this.#asking.length > 0) this.#nextIndex = 0 // later requests need a snapshot of their own
     if (outcome === 'stale') return
     const { storage, disk, failed } = this.#parts
     this.taken++
@@ -144,7 +144,7 @@ export class Snapshotter {
     this.#nextIndex = 0
   }
 
-  /** What is under way is not finished; `reason` is for who waits for it. */
+  /** Abandons the snapshot in progress and rejects all requests with `reason`. */
   stop(reason: unknown): void {
     this.#stopped = true
     this.#next?.reject(stops())
@@ -158,13 +158,13 @@ export class Snapshotter {
 
   #isDue(): boolean {
     const { applier, sendingIndex } = this.#parts
-    if (this.#nextIndex === 0) return true // asked for, or the last one is of no use
+    if (this.#nextIndex === 0) return true // requested, or the last snapshot is unusable
     const { appliedIndex, appliedBytes } = applier
     if (sendingIndex() !== undefined) return appliedBytes >= this.#nextBytes + awaitedBytesMax
     return appliedBytes >= this.#nextBytes || (appliedIndex >= this.#nextIndex && appliedBytes >= this.#worthBytes)
   }
 
-  /** The thesis' rule (§5.1.3): how often depends on how large the state is beside the log. */
+  /** Thesis §5.1.3: the snapshot interval grows with the size of the state. */
   #weigh(sizeBytes: number): void {
     const { everyBytes, applier } = this.#parts
     this.#worthBytes = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 4, everyBytes)
@@ -177,7 +177,7 @@ export class Snapshotter {
     this.#nextBytes = applier.appliedBytes + everyBytes * wait
   }
 
-  /** The last entry not worth its memory behind a snapshot. */
+  /** The last index to drop from memory after a snapshot. */
   #compactTo(snapshotIndex: number): number {
     const { storage, trailingEntries, sendingIndex } = this.#parts
     const awaited = sendingIndex()
@@ -194,7 +194,7 @@ export class Snapshotter {
     return first + tooMany
   }
 
-  /** A machine that gives no more chunks, as its own database was closed first, must not hold up the end. */
+  /** Iterates until `stop`. A stalled iterator, for example over a closed database, must not block shutdown. */
   async *#untilStopped(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const source = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]()
     let isOver = false
@@ -211,7 +211,7 @@ export class Snapshotter {
       }
       throw stops()
     } finally {
-      // Not waited for: it would queue behind the chunk that does not come.
+      // Do not await `return`, because it would queue behind the stalled chunk.
       if (!isOver) void (async () => await source.return?.())().catch(() => undefined)
     }
   }

@@ -1,18 +1,17 @@
 /**
- * Fewer messages that say the same. The core sends eagerly, one append for each proposal and one answer for each append
- * (so that etcd's scripts can watch it); what gathers while a write is under way may travel as one.
+ * Merges messages that accumulate during a write. The core sends one append per proposal and one response per append, as etcd's
+ * test scripts expect.
  *
- * Each result is one that the core could have sent itself, or follows from losing a message that a later one outdates:
- * the network may do that too, so nothing here can weaken safety.
+ * Merging is safe. The core could have sent each result itself, or the network could have dropped the superseded message.
  */
 import { type Entry, entriesSizeBytes, type Message, makeMessage } from '../../core/index.js'
 
-/** A merged append is no larger than this, in bytes of entries, so that a frame of a link holds it; a single larger one stays as it is. */
+/** Limit on the entry bytes of a merged append, so that it fits in one link frame. A single larger append is left unchanged. */
 const appendMaxBytes = 56 * 1024
 
 /**
- * Messages to one peer, in order: appends that continue one another become one append with the newest commit index,
- * answers that acknowledge ever more become the last of them.
+ * Merges messages to one peer. Contiguous appends become one append with the newest commit index. Of consecutive, increasing
+ * acknowledgements only the last is kept.
  */
 export function coalesce(messages: readonly Message[]): readonly Message[] {
   if (messages.length < 2) return messages
@@ -28,10 +27,7 @@ export function coalesce(messages: readonly Message[]): readonly Message[] {
   return result
 }
 
-/**
- * Promises of one write, to whomever: an acknowledgement goes where a later one to the same peer, of the same term,
- * acknowledges as much or more. Everything else stays, in order.
- */
+/** Drops each acknowledgement that a later one to the same peer and term supersedes. Keeps all other responses in order. */
 export function latestAcknowledgements(responses: readonly Message[]): readonly Message[] {
   if (responses.length < 2) return responses
   const kept: Message[] = []
@@ -59,7 +55,7 @@ function outdates(later: Message, earlier: Message): boolean {
 /** A message, and what was merged into it. */
 class AppendRun {
   #head: Message
-  /** Once something was merged: all entries, else undefined. */
+  /** The combined entries; undefined until entries have been merged. */
   #entries: Entry[] | undefined
   #sizeBytes = 0
   #commit: number
@@ -70,7 +66,7 @@ class AppendRun {
     if (head.type === 'MsgApp') this.#sizeBytes = entriesSizeBytes(head.entries)
   }
 
-  /** Merges the next message if that changes nothing but the count. */
+  /** Merges the next message if that preserves the meaning. Returns whether it was merged. */
   takes(next: Message): boolean {
     const head = this.#head
     if (next.type !== head.type || next.term !== head.term || next.from !== head.from) return false
@@ -88,7 +84,7 @@ class AppendRun {
     return makeMessage(type, from, to, term, { index, logTerm, entries, commit: this.#commit })
   }
 
-  /** The append begins where this one ends, and knows of no less committed. */
+  /** Whether `next` starts where this run ends and does not lower the commit index. */
   #continues(next: Message): boolean {
     const entries = this.#entries ?? this.#head.entries
     const last = entries[entries.length - 1]

@@ -5,24 +5,24 @@ import { corrupt } from '../../wal/index.js'
 import { decodeFrame, frameHead } from './raft-codec.js'
 
 const debug = createDebug('skein:raft')
-/** Farther ahead than elections or entries could lead while a message was under way: nonsense, and poison to whoever adopts it. */
+/** No term or index can plausibly be this far ahead of ours. Adopting such a value would damage the peer. */
 const leapMax = 2 ** 32
 
 export interface InboxOptions {
   readonly id: RaftId
   readonly clusterId: string
-  /** Where the log is; for whom it concerns when it is found to have lost something. */
+  /** The log's directory, for corruption errors. */
   readonly dir: string
 }
 
-/** What other peers send, on its way to the core: what is malformed, foreign or makes no sense is dropped and counted. */
+/** Passes received messages to the core. Drops and counts malformed, foreign and impossible messages. */
 export class Inbox {
   readonly #id: RaftId
   readonly #node: RawNode
   readonly #head: Uint8Array
   readonly #dir: string
   framesReceived = 0
-  /** All that were not read; of these, `framesOfOtherCluster` and `framesOfOtherVersion` say why. */
+  /** Includes `framesOfOtherCluster` and `framesOfOtherVersion`. */
   framesDropped = 0
   framesOfOtherCluster = 0
   framesOfOtherVersion = 0
@@ -65,8 +65,9 @@ export class Inbox {
   }
 
   /**
-   * Gives the core what is for this peer, from whom it says, and possible. Snapshots have their own way in.
-   * @throws {SkeinError} ERR_SKEIN_CORRUPT: the log has lost what this peer acknowledged, or the leader's lacks what is committed here
+   * Steps the messages that are correctly addressed and plausible. Snapshots arrive through `openSnapshot` instead.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT: the log has lost what this peer acknowledged, or the leader's lacks what is committed
+   * here
    */
   take(from: RaftId, messages: readonly Message[]): void {
     for (const message of messages) {
@@ -75,7 +76,10 @@ export class Inbox {
     }
   }
 
-  /** Gives the core one message, from a peer or from the own disk. @throws {SkeinError} ERR_SKEIN_CORRUPT: as `take` */
+  /**
+   * Steps one message from a peer or from local storage.
+   * @throws {SkeinError} ERR_SKEIN_CORRUPT: as `take`
+   */
   step(message: Message): void {
     try {
       this.#node.step(message)
@@ -87,12 +91,12 @@ export class Inbox {
     }
   }
 
-  /** What no peer of a healthy group says, whatever its state and however late. */
+  /** False for a message that no peer of a healthy group could send, however delayed. */
   #isPossible({ type, term, index, commit, reject, entries }: Message): boolean {
     const { term: ours } = this.#node.basicStatus()
     if (term > ours + leapMax || (type === 'MsgProp' && entries.length === 0)) return false
     const last = this.#node.lastIndex()
-    // Nobody has more of this peer's log than itself.
+    // A follower cannot acknowledge entries beyond the end of our log.
     if (type === 'MsgAppResp' && term === ours && !reject) return index <= last
     if (type !== 'MsgHeartbeat' || term < ours || commit <= last) return true
     if (commit > last + leapMax) return false
@@ -108,7 +112,7 @@ export class Inbox {
     return new SkeinError('ERR_SKEIN_CORRUPT', words, { file: this.#dir }, { cause })
   }
 
-  /** Messages name their sender, and it is not this peer; only a transfer names somebody else, whom it is about. */
+  /** Checks recipient and sender. Only MsgTransferLeader may name another peer in `from`: the transfer target. */
   #isFor({ type, to, from: named }: Message, from: RaftId): boolean {
     return to === this.#id && (type === 'MsgTransferLeader' || (named === from && named !== this.#id))
   }

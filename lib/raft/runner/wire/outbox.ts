@@ -7,13 +7,15 @@ import { encodeFrame, frameHead, messageSizeBytes } from './raft-codec.js'
 /** How frames reach other peers. Lossy and reordered is fine; altered is not. */
 export interface RaftTransport {
   /**
-   * Queues one frame (several messages) for one peer; false if that was not possible. Never blocks, never throws.
-   * @param lane `appends` are many bytes at times and keep their order among themselves; what is on `raft`, heartbeats among it, should pass them
+   * Queues one frame of messages for a peer. Returns false if that was not possible. Never blocks or throws.
+   * @param lane Frames on `appends` can be large and keep their order. Frames on `raft`, such as heartbeats, should overtake
+   * them.
    */
   send(to: RaftId, frame: Uint8Array, lane: RaftLane): boolean
   /**
-   * Carries one piece of a snapshot, about half a MiB, and resolves with what `receiveSnapshotPiece` answered there; rejects
-   * when that cannot be had or the signal aborts. Once answered, the array is used for the next one. On a connection of its own, or frames wait behind it. Two are under way at once.
+   * Sends one snapshot piece of about 512 KiB and resolves with the result of the peer's `receiveSnapshotPiece`. Rejects on
+   * failure or abort. Two pieces are in flight at once, and a piece's buffer is reused after the answer. Use a separate
+   * connection, or frames will queue behind the pieces.
    */
   sendSnapshotPiece(to: RaftId, piece: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
 }
@@ -27,15 +29,15 @@ export interface OutboxOptions {
 export interface OutboxHooks {
   /** A frame could not even be queued. */
   unreachable(to: RaftId): void
-  /** What was held back must leave with the next flush, and that should come soon. */
+  /** Schedules a flush, because held messages are due. */
   wake(): void
 }
 
-/** Beyond this a frame is full and the next begins: links cut what is over 64 KiB, and then it is copied once more at the other end. */
+/** A new frame starts beyond this size. Links split frames over 64 KiB, which costs the receiver an extra copy. */
 const frameFullBytes = 56 * 1024
 /**
- * Appends without entries wait this long for others to travel with: mostly they tell that entries were committed, and the next
- * append tells it too. Without this, each write of a lone client would cost its followers two frames and two answers, not one.
+ * How long an empty append waits for other messages. It usually carries only a commit index, which the next append repeats.
+ * Without the delay, each write of a single client would cost every follower two frames and two responses.
  */
 const holdMs = 3
 
@@ -46,7 +48,7 @@ export class RaftOutbox {
   readonly #clock: Clock
   readonly #head: Uint8Array
   readonly #waiting = new Map<RaftId, Message[]>()
-  /** Ends the present holding back; undefined while nothing is held. */
+  /** Cancels the hold timer; undefined while no message is held. */
   #cancelHold: (() => void) | undefined
   #holdIsOver = false
   framesSent = 0
@@ -66,7 +68,7 @@ export class RaftOutbox {
     else waiting.push(message)
   }
 
-  /** Sends what waits, but holds back for a moment what gains from company. */
+  /** Sends the queued messages, but holds empty appends for up to `holdMs`. */
   flush(): void {
     if (this.#waiting.size === 0) return
     const isOver = this.#holdIsOver
@@ -85,7 +87,10 @@ export class RaftOutbox {
     this.#cancelHold = undefined
   }
 
-  /** The last word of a peer that leads may be that its own leaving was committed: nobody repeats it. @param last whether what waits is sent or dropped */
+  /**
+   * A leader's final message may announce that its own removal was committed, and no other peer would resend it.
+   * @param last Whether queued messages are sent or dropped.
+   */
   close(last: 'sent' | 'dropped'): void {
     this.#holdIsOver = true
     if (last === 'sent') this.flush()
@@ -122,7 +127,7 @@ function isAppend({ type }: Message): boolean {
   return type === 'MsgApp'
 }
 
-/** Nobody's answer depends on it: reads carry the commit index in their own heartbeats. */
+/** No reply to a client depends on an empty append. Reads carry the commit index in their own heartbeats. */
 function mayWait(message: Message): boolean {
   return isAppend(message) && message.entries.length === 0
 }

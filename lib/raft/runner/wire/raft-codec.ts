@@ -1,9 +1,9 @@
 /**
- * Raft messages ↔ the bytes of a frame:
+ * Wire format of a frame of raft messages:
  *
- *     u8 version | u8 length of the cluster id | cluster id | messages (msgpack, as arrays)
+ * `u8 version | u8 length of the cluster id | cluster id | messages (msgpack, as arrays)`
  *
- * Version and cluster are said once per frame: what comes from elsewhere, or from a later skein, is told apart before any of it is read.
+ * The header lets a peer reject a frame from another cluster or version before decoding any message.
  */
 import { SkeinError } from '../../../base/errors.js'
 import { badMessage } from '../../../wire/index.js'
@@ -21,13 +21,13 @@ import {
   unpackRaftId,
 } from '../../wal/index.js'
 
-/** First byte of every frame. A peer that does not know it drops the frame, and says so. */
+/** First byte of every frame. A peer drops and counts frames of any other version. */
 export const raftFrameVersion = 2
 /** A larger frame is refused unread; the outbox starts a new one long before. */
 export const raftFrameLimitBytes = 16 * 1024 * 1024
 const messagesMax = 65_536
 
-/** Position is number on the wire: append only. */
+/** A type's position is its number on the wire, so only append to this list. */
 const types: readonly MessageType[] = [
   'MsgProp',
   'MsgApp',
@@ -65,7 +65,7 @@ export function encodeFrame(head: Uint8Array, messages: readonly Message[]): Uin
 }
 
 /**
- * The messages of a frame that begins with `head`; what they carry are views into it, so it is not to be changed afterwards.
+ * Decodes a frame that begins with `head`. The messages hold views into `frame`, so do not modify it afterwards.
  * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_OTHER_CLUSTER
  */
 export function decodeFrame(head: Uint8Array, frame: Uint8Array): readonly Message[] {
@@ -93,7 +93,7 @@ function refusalOfHead(head: Uint8Array, frame: Uint8Array): SkeinError {
   return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: ours as string, theirs: theirs as string })
 }
 
-/** About what a message takes in a frame, in bytes; for deciding when a frame is full. */
+/** Estimates a message's encoded size, to decide when a frame is full. */
 export function messageSizeBytes(message: Message): number {
   let sizeBytes = 64 + (message.snapshot?.data.length ?? 0)
   const { entries } = message
@@ -148,7 +148,7 @@ function unpackMessage(reader: Unpacker): Message {
   return message
 }
 
-/** What the core takes for granted about a message that decodes. */
+/** Validates the assumptions that the core makes about a decoded message. */
 function refuseContradictions(m: Message, path: string): void {
   const first = m.entries[0]
   if (m.type === 'MsgApp') {

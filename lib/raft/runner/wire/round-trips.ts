@@ -1,17 +1,17 @@
 import { beatOf, type Message, type RaftId } from '../../core/index.js'
 
-/** Heartbeats of which it is remembered when they left. */
+/** Number of heartbeats whose send time is kept. */
 const BEATS_MAX = 64
-/** Part of each new measurement in what is told, as TCP does it. */
+/** Weight of a new sample in the moving average, as in TCP. */
 const SHARE_OF_NEW = 1 / 8
 
-/** How long followers take to answer heartbeats, as their leader sees it: network and event loops of both, no disk. */
+/** Heartbeat round-trip times measured by the leader. They include the network and both event loops, but no disk I/O. */
 export class RoundTrips {
   #term = 0
   readonly #sentAtMs = new Map<number, number>()
   readonly #smoothedMs = new Map<RaftId, number>()
 
-  /** A heartbeat leaves; all that carry the same number leave together. */
+  /** Records a heartbeat's send time. Heartbeats with the same number are sent together. */
   leaves({ term, context }: Message, nowMs: number): void {
     if (term !== this.#term) this.#begin(term)
     const beat = beatOf(context)
