@@ -31,7 +31,7 @@ const copied = {
   'lib/raft/wal': ['lib/base', 'lib/wire', 'lib/storage', 'lib/raft/core', 'lib/raft/wal', 'test/raft/wal'],
 }
 const contracts = ['test/raft/contract.js', 'test/raft/checked-contract.js']
-/** A mutant may hang; what the unbroken core does in a fraction of this is not waited for longer. */
+/** A mutant counts as hung after this multiple of the unmodified code's run time. */
 const HANG_FACTOR = 10
 const HANG_MIN_MS = 20_000
 
@@ -48,7 +48,7 @@ const commands = {
   sim: (folder) => [join(root, 'scripts/mutants/run-seeds.mjs'), folder, String(options.seeds)],
 }
 
-/** Each mutant concerns the layers that look at its folder. */
+/** The test layers that cover a mutant's folder. */
 function layersOf({ folder }) {
   return layers.filter((layer) => (layer === 'wal') === (folder === 'lib/raft/wal'))
 }
@@ -91,7 +91,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 const layers = options.layers.filter((layer) => layer !== 'conformance' || existsSync(join(conformance, 'testdata')))
 if (layers.length < options.layers.length) console.error(`no etcd scripts at ${conformance}: the layer conformance is left out`)
 const asked = table.filter(isAsked)
-/** What the unbroken core took longest for, and so how long a mutant may. */
+/** The timeout for a mutant, derived from the slowest unmodified run. */
 let hangMs = HANG_MIN_MS
 const checked = new Map()
 const folders = [...new Set(asked.map(({ folder }) => folder))]
@@ -144,7 +144,7 @@ function isAsked({ name, short, folder }) {
   )
 }
 
-/** Why a mutant cannot be made of the core as it is; undefined if it can. */
+/** Why a mutant no longer applies to the source; undefined if it applies. */
 function whyStale({ name, folder, file, find, replace }) {
   if (table.filter((other) => other.name === name).length > 1) return 'its name is taken'
   if (replace === find) return 'it changes nothing'
@@ -182,7 +182,7 @@ function makeFolder(of, mutant) {
   return folder
 }
 
-/** That a test fails on a mutant says something only if it passes without; how long that takes bounds the wait for the others. */
+/** Checks that the tests pass without a mutation. Their run time sets the timeout for the mutants. */
 async function checkUnbroken(of, commandsOf) {
   const folder = makeFolder(of)
   for (const [name, command] of Object.entries(commandsOf(folder))) {
@@ -196,14 +196,14 @@ async function checkUnbroken(of, commandsOf) {
   rmSync(folder, { recursive: true })
 }
 
-/** Once, when the first mutant needs the layers of this folder. */
+/** Checks a folder's layers once, when the first mutant needs them. */
 function checkLayers(of) {
   const commandsOf = (folder) => Object.fromEntries(layersOf({ folder: of }).map((layer) => [layer, commands[layer](folder)]))
   if (!checked.has(of)) checked.set(of, checkUnbroken(of, commandsOf))
   return checked.get(of)
 }
 
-/** The files that noticed the asked mutants before, all in one process. */
+/** Checks the `noticedBy` files of the selected mutants, in one process. */
 function checkNoticers(of) {
   const files = [
     ...new Set(asked.filter((mutant) => mutant.folder === of && hasNoticer(mutant)).map(({ noticedBy }) => noticedBy)),
@@ -252,7 +252,7 @@ async function runMutant(mutant) {
 function runTests(command, timeoutMs) {
   const startedAt = performance.now()
   return new Promise((done) => {
-    const env = { ...process.env, TAP_TIMEOUT: '0' } // the limit is ours: how slow this machine is says nothing of the mutant
+    const env = { ...process.env, TAP_TIMEOUT: '0' } // a tap timeout on a slow machine must not count as a kill
     const child = spawn(process.execPath, command, { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] })
     children.add(child)
     let output = ''
@@ -273,7 +273,7 @@ function runTests(command, timeoutMs) {
   })
 }
 
-/** Whole lines that say that something failed; of tests the innermost comes first. */
+/** The output lines that report failures, innermost test first. */
 function failures(output) {
   return output.match(/^(?:\s*not ok \d|FAIL).*(?=\n)/gm) ?? []
 }
@@ -319,6 +319,6 @@ function cleanUp() {
   try {
     rmdirSync(base)
   } catch {
-    // Another run is at work in it, or it is gone.
+    // Another run still uses the folder, or has removed it.
   }
 }

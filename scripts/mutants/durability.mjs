@@ -1,4 +1,4 @@
-// Breakages of what must be on disk before what leaves, counts or is applied (thesis §3.8, §10.2.1).
+// Mutants of the rules on what must be durable before sending, counting or applying (thesis §3.8, §10.2.1).
 import { stalePassing, staleReturn } from './stale.mjs'
 
 const raft = 'raft.ts'

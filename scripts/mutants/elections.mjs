@@ -1,4 +1,4 @@
-// Breakages of who votes, who campaigns and who listens (thesis §3.4, §3.6.1, §4.2.3, §9.6).
+// Mutants of voting and campaigning (thesis §3.4, §3.6.1, §4.2.3, §9.6).
 import { stalePassing, staleReturn } from './stale.mjs'
 
 const raft = 'raft.ts'

@@ -1,4 +1,4 @@
-// Breakages of lease reads: what followers promise, and what their leader makes of it (thesis §6.4.1).
+// Mutants of vote promises and lease reads (thesis §6.4.1).
 const section = 'thesis §6.4.1'
 const lease = 'lease.ts'
 

@@ -1,4 +1,4 @@
-// The layer of seeds: simulates the kept seeds, then seeds 1 to N, with the core found in a folder; ends at the first claim broken.
+// The simulation layer. Runs the saved seeds, then seeds 1 to N, and stops at the first violated invariant.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 

@@ -1,5 +1,5 @@
-// Breakages of the log on disk: what is written, in which order it is made durable, and what is believed when it is read back
-// (thesis §3.8, §11.7.3). Noticed by the layer wal alone; that of the simulator has a disk of its own.
+// Mutants of log writing, sync order and recovery (thesis §3.8, §11.7.3). Only the wal layer detects them, because the simulator
+// has its own disk.
 const folder = 'lib/raft/wal'
 const section = 'thesis §3.8'
 

@@ -29,7 +29,7 @@ t.test('SWIM §3.1: a member pings one member in a period, and asks k others whe
   t.ok(asked.every(({ message, to }) => message.target === sent[0]?.to && to !== sent[0]?.to))
 })
 
-t.test('SWIM §3.1: an answer in time ends the matter', async (t) => {
+t.test('SWIM §3.1: a timely ack ends the probe', async (t) => {
   const one = new Lonely(10)
   let pings: ReturnType<typeof of<'ping'>> = []
   while (pings.length === 0) pings = of(one.pass(1), 'ping')
@@ -39,7 +39,7 @@ t.test('SWIM §3.1: an answer in time ends the matter', async (t) => {
   t.strictSame(of(one.pass(900), 'ping-req'), [])
 })
 
-t.test('SWIM §3.1: whoever is asked pings for the other and passes the answer on', async (t) => {
+t.test('SWIM §3.1: a relay pings the target and forwards the ack', async (t) => {
   const relay = new Lonely(5)
   const sent = relay.receive(2, { type: 'ping-req', seq: 77, target: nodeId(3), remainingMs: 500 })
   const [ping] = of(sent, 'ping')
@@ -77,13 +77,13 @@ t.test('SWIM §3: the load of one member does not grow with the group, nor does 
   t.ok(many <= 2.1, 'a ping and an ack')
 })
 
-t.test('SWIM §4.1: a rumour is told λ·log N times, and at least six', async (t) => {
+t.test('SWIM §4.1: an update is gossiped λ·log N times, and at least six times', async (t) => {
   t.equal(transmissionsOf(3, options), 6)
   t.equal(transmissionsOf(100, options), 12)
   t.equal(transmissionsOf(10_000, options), 20)
 })
 
-t.test('SWIM §4.2: alive of a higher incarnation takes a suspicion back, of the same it does not', async (t) => {
+t.test('SWIM §4.2: only an alive message with a higher incarnation clears a suspicion', async (t) => {
   const one = new Lonely(6)
   const suspect: MemberRecord = {
     ...alive(3),
@@ -130,7 +130,7 @@ t.test('Lifeguard §IV-A: probes that fail make a member slower and more patient
   t.ok(slow < 10, `${slow} pings in ten seconds`)
 })
 
-t.test('Lifeguard §IV-A: a relay that hears nothing says so at 80 % of what the asker has left', async (t) => {
+t.test('Lifeguard §IV-A: a relay without an ack sends a nack after 80 % of the remaining time', async (t) => {
   const relay = new Lonely(5)
   relay.receive(2, { type: 'ping-req', seq: 9, target: nodeId(3), remainingMs: 500 })
   t.strictSame(of(relay.pass(399), 'nack'), [])
@@ -165,7 +165,7 @@ t.test('Lifeguard §IV-B: independent accusers shorten a suspicion from β·α·
   t.ok(tookMs(2) < maxMs && tookMs(2) > tookMs(3))
 })
 
-t.test('Lifeguard §IV-C: who pings a suspect tells it so', async (t) => {
+t.test('Lifeguard §IV-C: a ping to a suspect includes the suspicion', async (t) => {
   const one = new Lonely(3)
   one.receive(2, { type: 'gossip' }, [
     { ...alive(3), state: 'suspect', accusations: [{ by: nodeId(2), saw: 'silent' }], profile: undefined },

@@ -1,4 +1,4 @@
-// The names that scripts and tables from elsewhere are run against, used as such a table would use them.
+// Tests the adapter API that external scripts and test tables use.
 import fc from 'fast-check'
 import t from 'tap'
 import { Changer, Joint, setTrk, Tracker } from './contract.js'

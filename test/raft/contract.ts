@@ -35,7 +35,7 @@ export class Joint {
     this.#config = new JointConfig(incoming, outgoing)
   }
 
-  /** Infinity when both halves are empty; whoever is missing in `acked` has acknowledged nothing. */
+  /** Infinity if both voter sets are empty. A voter missing from `acked` has acknowledged nothing. */
   commit(acked: ReadonlyMap<RaftId, number>): number {
     return this.#config.committedIndex({ ackedIndex: (id) => acked.get(id) ?? 0 })
   }
@@ -45,7 +45,7 @@ export class Joint {
   }
 }
 
-/** A configuration with the progress of its members, without bounds on what is under way unless given. */
+/** A configuration with its members' progress. In-flight messages are unlimited by default. */
 export class Tracker extends MemberTracker {
   constructor(maxMessages = Number.MAX_SAFE_INTEGER, maxBytes = 0) {
     super({ maxMessages, maxBytes: maxBytes === 0 ? Number.POSITIVE_INFINITY : maxBytes })
@@ -65,7 +65,7 @@ export class Tracker extends MemberTracker {
 /** The three kinds of change; each gives the next configuration and changes nothing, or throws. */
 export class Changer {
   readonly tracker: MemberTracker
-  /** Where members that are new are probed first; tables count it up by themselves. */
+  /** The index at which new members are first probed. The test tables increment it. */
   lastIndex: number
   constructor(tracker: MemberTracker, lastIndex = 0) {
     this.tracker = tracker

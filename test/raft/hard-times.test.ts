@@ -1,4 +1,4 @@
-/** Whole peers whose disks hang, whose backlogs are long, and who are left alone: what once ended them, or left them without a leader for good. */
+/** Regression tests for crashes and permanent leader loss caused by hung disks, long backlogs and removed voters. */
 import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,7 +21,7 @@ const machine = (more: Partial<Machine> = {}): Machine => ({
   ...more,
 })
 
-/** Peers that hear each other, each as the test wishes. */
+/** Connected peers that a test can configure individually. */
 function town(t: Test) {
   const peers = new Map<number, Raft<number, unknown>>()
   const cut = new Set<number>()
@@ -62,7 +62,7 @@ async function until(holds: () => boolean, withinMs = 20_000): Promise<void> {
   for (const endMs = Date.now() + withinMs; !holds(); await sleep(10)) if (Date.now() > endMs) throw new Error('not in time')
 }
 
-t.test('who is left of two voters leads on alone, also when it crashes right after the other one is gone', async (t) => {
+t.test('the remaining one of two voters leads alone, even after a crash right after the removal', async (t) => {
   const { peers, open, leader } = town(t)
   const dir = t.testdir()
   for (const id of [1, 2]) (await open(id, { bootstrap: [1, 2], dir: join(dir, String(id)) })).start()
@@ -81,7 +81,7 @@ t.test('who is left of two voters leads on alone, also when it crashes right aft
   t.equal(await again.apply(7), 7)
 })
 
-t.test('an election in the middle of a long backlog, of which a part is cut off already, ends nobody', async (t) => {
+t.test('an election during a long, partly compacted backlog stops no peer', async (t) => {
   const { peers, open } = town(t)
   const files = new MemoryFiles()
   const before = await open(1, { bootstrap: [1], files, tickMs: 10, snapshotEveryEntries: 1e6 })
@@ -131,7 +131,7 @@ t.test('a leader whose disk hangs hands over to one whose disk does not', async 
   released.resolve()
 })
 
-t.test('a result that can be written and not read again ends nobody who retries', async (t) => {
+t.test('retrying a command with an undecodable result stops no peer', async (t) => {
   const { open } = town(t)
   const apply = () => ({ at: new Date(Number.NaN) })
   const peer = await open(1, { bootstrap: [1], stateMachine: machine({ apply }) })
@@ -142,7 +142,7 @@ t.test('a result that can be written and not read again ends nobody who retries'
   t.equal(peer.status().role, 'leader')
 })
 
-t.test('a machine whose snapshot gives no more chunks holds up no end', async (t) => {
+t.test('a stalled snapshot iterator does not block shutdown', async (t) => {
   const { open } = town(t)
   const asked = deferred()
   const snapshot = async function* () {
@@ -159,7 +159,7 @@ t.test('a machine whose snapshot gives no more chunks holds up no end', async (t
   await taken
 })
 
-t.test('a request id that is no text is refused, and a result that is no plain data ends nobody', async (t) => {
+t.test('a non-string request id is refused, and an unencodable result stops no peer', async (t) => {
   const { open } = town(t)
   const circle: { self?: unknown } = {}
   circle.self = circle
@@ -172,7 +172,7 @@ t.test('a request id that is no text is refused, and a result that is no plain d
   t.equal(peer.status().role, 'leader')
 })
 
-t.test('remembered results go into snapshots in chunks that are taken, however large they are', async (t) => {
+t.test('large remembered results are split into chunks within the snapshot limit', async (t) => {
   const typed = new TypedMachine(machine({ apply: () => new Uint8Array(300_000) }))
   const { encode } = await import('../../lib/wire/codec.js')
   for (let number = 1; number <= 100; number++) typed.apply(encode([`r${number}`, Buffer.of(1)]), { index: number, term: 1 })
@@ -193,7 +193,7 @@ t.test('remembered results go into snapshots in chunks that are taken, however l
   t.equal((result as Uint8Array).length, 300_000)
 })
 
-t.test('a snapshot that is asked for while another one is taken in is answered', async (t) => {
+t.test('a snapshot requested during an install completes', async (t) => {
   const { open, cut } = town(t)
   const leader = await open(1, { bootstrap: [1], files: new MemoryFiles(), trailingEntries: 0 })
   leader.start()

@@ -9,7 +9,7 @@ export type Ask =
   | { readonly type: 'frame'; readonly from: number; readonly frame: string }
   | { readonly type: 'add'; readonly ask: number; readonly add: number }
   | { readonly type: 'read'; readonly ask: number; readonly consistency: 'lease' | 'linearizable'; readonly deadlineMs: number }
-  /** Keeps the thread busy, and takes what comes after only then. */
+  /** Blocks the event loop, which delays later messages. */
   | { readonly type: 'stall'; readonly stallMs: number }
 
 export type Tell =
@@ -24,7 +24,7 @@ export type Tell =
       readonly readsByLease: number
     }
 
-/** Time that stands still while the process does: what a lease must not be measured with. */
+/** A clock that stops while the process is stopped, and is therefore unsafe for leases. */
 function dreamingClock(): Clock {
   let [dream, last] = [0, performance.now()]
   const wake = () => {
@@ -46,7 +46,7 @@ const raft = await Raft.open({
   bootstrap: ids,
   stateMachine: machine,
   leaseReads: true,
-  // Who sleeps finds the whole log when it wakes: no snapshot crosses here, however many writes there were.
+  // Keep the whole log, so that a resumed peer never needs a snapshot.
   snapshotEveryEntries: 1e9,
   tickMs: 50,
   ...(clockName === 'dreaming' ? { clock: dreamingClock() } : {}),

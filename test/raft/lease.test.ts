@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { ids, Processes } from './processes.js'
 import { Group } from './raft-group.js'
 
-/** A leader with a lease is put to sleep until another one has written; then it is asked, still cut off from what happened. */
+/** Suspends a leader with a lease until a new leader has written, then reads from the still isolated old leader. */
 async function sleepThrough(t: Test, clockName: 'honest' | 'dreaming') {
   const processes = new Processes(t, clockName)
   const old = await processes.leader()
@@ -32,7 +32,7 @@ t.test(
   },
 )
 
-t.test('with a clock that sleeps as well the same read is stale: the clock is what it hangs on', async (t) => {
+t.test('the same read is stale if the clock stops with the process', async (t) => {
   const { written, pending } = await sleepThrough(t, 'dreaming')
   t.equal(written.value, 11)
   t.equal(pending.value, 1)
@@ -45,7 +45,7 @@ t.test(
     const old = await processes.leader()
     await processes.ask(old.id, { type: 'add', add: 1 })
     const before = await processes.leased(old.id)
-    // The leader is told last of all: what comes in meanwhile waits behind the stall.
+    // Messages that reach the leader from now on queue behind the stall.
     processes.send(old.id, { type: 'stall', stallMs: 4_000 })
     const pending = processes.ask(old.id, { type: 'read', consistency: 'lease', deadlineMs: 20_000 })
     const next = await processes.leader(old.term)

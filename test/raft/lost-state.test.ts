@@ -51,7 +51,7 @@ t.test('a raft id that comes back with an empty directory ends: it could vote tw
   t.equal(await leader.raft.apply({ add: 1 }), 7)
 })
 
-t.test('under a new raft id it is welcome, and the old one goes', async (t) => {
+t.test('a peer that lost its state can rejoin under a new raft id, and its old id can be removed', async (t) => {
   const { peers, leader, id } = await withOldCopy(t)
   const newcomer = await peers.start(9, { dir: await freshDir(t) })
   await leader.raft.addLearner(9)

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { type MembersView, planMember } from '../../lib/raft/members.js'
 
-/** Of these voters so many answer, the first ones. */
+/** A view in which the first `answering` voters are reachable. */
 function view(voters: readonly number[], answering: number, self = 1): MembersView {
   const conf = { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
   return { self, conf, progress: new Map(), reachable: (asked) => asked.filter((id) => voters.indexOf(id) < answering).length }
 }
 
-t.test('a voter that answers nobody yet is added only where the others are a majority with it', async (t) => {
+t.test('a voter is added only if the reachable voters remain a majority', async (t) => {
   const change = { type: 'v', nodeId: 7 }
   t.same(planMember('addVoter', 7, view([1, 2], 2)), change)
   t.same(planMember('addVoter', 7, view([1, 2, 3], 3)), change)
@@ -15,11 +15,11 @@ t.test('a voter that answers nobody yet is added only where the others are a maj
     code: 'ERR_SKEIN_CONF_CHANGE',
     message: /only 2 of the then 4 voters .* addLearner\(\) it first/,
   })
-  // It may be a typing error, and from then on nothing is decided without it.
+  // The id may be a typo, and every later commit would depend on it.
   t.throws(() => planMember('addVoter', 7, view([1], 1)), { code: 'ERR_SKEIN_CONF_CHANGE', message: /only 1 of the then 2/ })
 })
 
-t.test('a leader leaves only if the others can elect another one without having heard of it', async (t) => {
+t.test('a leader removes itself only if the others can elect under the old configuration', async (t) => {
   const cases: readonly [voters: readonly number[], answering: number, isAllowed: boolean][] = [
     [[1], 1, false],
     [[1, 2], 2, false],

@@ -31,7 +31,7 @@ t.test('of two peers the leader is removed while the other one is dead: refused,
   t.same([...raft.status().conf.voters].sort(), [1, 2])
 })
 
-t.test('two learners promoted in quick succession, one of them dead: only who answers gets a vote', async (t) => {
+t.test('of two learners promoted in quick succession, only the reachable one becomes a voter', async (t) => {
   const peers = group(t)
   const { raft } = await peers.found(1)
   await peers.start(2)

@@ -31,7 +31,7 @@ export class Processes {
   }
 
   send(id: number, message: Ask): void {
-    // Frames for one that has ended are lost; whoever asked it something waits in vain.
+    // Messages to an exited process are dropped and never answered.
     this.#children.get(id)?.send(message, () => {})
   }
 
@@ -55,7 +55,7 @@ export class Processes {
     this.#cut.clear()
   }
 
-  /** Who leads in a term above this one, once it says so. */
+  /** Waits for a peer to report leadership in a term higher than `above`. */
   async leader(above = 0): Promise<Role & { readonly id: number }> {
     const { promise, resolve } = deferred<Role & { readonly id: number }>()
     const look = () => {
@@ -66,7 +66,7 @@ export class Processes {
     return promise
   }
 
-  /** Reads by lease until one was answered so: promises have come in. */
+  /** Repeats a read until the leader serves it from its lease. */
   async leased(id: number): Promise<Answer> {
     for (;;) {
       const answer = await this.ask(id, { type: 'read', consistency: 'lease', deadlineMs: 5_000 })

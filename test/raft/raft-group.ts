@@ -72,7 +72,7 @@ export class Group {
     return this.leader()
   }
 
-  /** Resolves with who leads and is confirmed. */
+  /** Resolves with the confirmed leader. */
   async leader(): Promise<Member> {
     for (;;) {
       await this.until(() => this.members.some(({ raft }) => raft.status().role === 'leader'))
@@ -103,7 +103,7 @@ export class Group {
     for (const { raft } of this.members) await raft.stop()
   }
 
-  /** Resolves when the claim holds; it is looked at whenever a frame arrives or news are told. */
+  /** Resolves once `claim` holds. Checks after every frame and event. */
   until(claim: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = (): void => {

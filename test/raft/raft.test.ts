@@ -23,7 +23,7 @@ t.test('apply answers with what the machine returned, and every peer comes to th
   for (const { raft, machine } of peers.members) t.equal(await raft.read(() => machine.sum), 5, `as peer ${raft.id} reads it`)
 })
 
-t.test('who does not lead refuses what only a leader may do, and names the leader', async (t) => {
+t.test('a follower refuses leader-only calls and names the leader', async (t) => {
   const peers = group(t)
   const leader = await peers.found(1, 2, 3)
   const [follower] = others(peers, leader) as [Member]
@@ -116,7 +116,7 @@ t.test('a learner catches up by a snapshot, is promoted, demoted and removed', a
   await t.rejects(raft.promote(2), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
-t.test('who was removed stays out, whoever leads and however often peers were started since', async (t) => {
+t.test('a removed id stays refused across leader changes and restarts', async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'skein-raft-'))
   t.teardown(() => rm(dir, { recursive: true, force: true }))
   const peers = group(t)
@@ -174,7 +174,7 @@ t.test('of two changes at once one goes through and the other one is refused', a
   t.equal(raft.status().conf.learners.length, 1)
 })
 
-t.test('leadership goes to whom it is handed, by default to another voter; news say so', async (t) => {
+t.test('leadership transfers to the given voter, or by default to another, and events report it', async (t) => {
   const peers = group(t)
   const { raft } = await peers.found(1, 2, 3)
   const leaders: RaftId[] = []

@@ -38,7 +38,7 @@ t.test('the example of the raft README compiles strictly and says what it should
   mkdirSync(dir, { recursive: true })
   t.teardown(() => rmSync(dir, { recursive: true, force: true }))
   const file = join(dir, 'example.ts')
-  // The build this test belongs to, not whichever one the package's own name leads to.
+  // Import from this test's build. The package name may resolve to another build.
   writeFileSync(file, (example as string).replace("'skein/raft'", "'../../../lib/raft/index.js'"))
   const config = ts.parseJsonConfigFileContent(
     { extends: join(root, 'tsconfig.json'), files: [file], compilerOptions: { rootDir: dir, outDir: dir, incremental: false } },

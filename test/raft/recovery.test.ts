@@ -77,7 +77,7 @@ t.test('a change of members at the end of the log counts, committed or not', asy
   t.same(removed, [2, 3, 4], 'who may never have heard that it was removed counts, too')
 })
 
-t.test('one of two that removed the other, and does not know that it counts, is let go on alone', async (t) => {
+t.test('recovery works for a voter whose removal of the only other voter is uncommitted', async (t) => {
   const dir = await logOf(t, [single('v', 1), single('v', 2), single('r', 2)], 2)
   const plan = await recoverRaft(dir)
   t.match(plan, { members: { voters: [1] }, removed: [2], commitIndex: 2, lastIndex: 3, entries: [] })
@@ -135,7 +135,7 @@ t.test('what cannot be recovered is refused by name, and stays as it is', async 
   t.same(await readFile(file), bytes)
 })
 
-t.test('whoever was a member, and in whatever role, stays as the only voter by legal changes', async (t) => {
+t.test('legal changes can make any member the only voter', async (t) => {
   const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 9 })
   const recovers = () =>
     fc.assert(

@@ -79,7 +79,7 @@ export class EntryPages {
 
   /** Drops the entry at `index` and all later entries. `index` may be `lastIndex + 1`. */
   truncateFrom(index: number): void {
-    assert(this.#firstIndex <= index && index <= this.lastIndex + 1, 'what is cut off is here')
+    assert(this.#firstIndex <= index && index <= this.lastIndex + 1, 'the truncation index is in the stored range')
     if (index >= this.#looseIndex) {
       this.#loose.length = index - this.#looseIndex
       return
@@ -94,7 +94,7 @@ export class EntryPages {
 
   /** Drops all entries up to and including `index`, which must be stored. */
   dropTo(index: number): void {
-    assert(this.#firstIndex <= index && index <= this.lastIndex, 'what is dropped is here')
+    assert(this.#firstIndex <= index && index <= this.lastIndex, 'the compaction index is in the stored range')
     this.#firstIndex = index + 1
     if (index >= this.#looseIndex) {
       this.#loose = this.#loose.slice(index + 1 - this.#looseIndex)

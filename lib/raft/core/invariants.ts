@@ -44,7 +44,7 @@ function checkLog({ log, term }: Raft): void {
   for (const entry of unstable.slice(unstable.offset, unstable.offset + unstable.length)) {
     assert(entry.index === index, 'unstable entries are numbered without a gap')
     assert(entry.term >= previousTerm, 'terms never fall along the log')
-    assert(entry.term <= term, 'no entry is of a term to come')
+    assert(entry.term <= term, 'no entry has a future term')
     previousTerm = entry.term
     index++
   }
@@ -57,8 +57,8 @@ function checkRole(raft: Raft): void {
     assert(leadTransferee === NONE, 'only a leader hands over')
     assert(raft.reads.size === 0, 'only a leader holds reads')
   }
-  if (state === 'StateCandidate' || state === 'StatePreCandidate') assert(lead === NONE, 'who campaigns knows no leader')
-  if (state === 'StateCandidate' || state === 'StateLeader') assert(vote === id, 'who campaigns has voted for itself')
+  if (state === 'StateCandidate' || state === 'StatePreCandidate') assert(lead === NONE, 'a candidate knows no leader')
+  if (state === 'StateCandidate' || state === 'StateLeader') assert(vote === id, 'a candidate or leader has voted for itself')
   if (state !== 'StateLeader') return
   assert(lead === id, 'a leader knows that it leads')
   assert(leadTransferee === NONE || tracker.voters.has(leadTransferee), 'leadership is handed to a voter')
@@ -67,10 +67,10 @@ function checkRole(raft: Raft): void {
 }
 
 function checkProgress({ id, log }: Raft, peer: Progress): void {
-  assert(peer.match < peer.next, 'what is sent next is not known to be there')
+  assert(peer.match < peer.next, 'the next index is above the match index')
   assert(peer.next <= log.lastIndex() + 1, 'what is sent next follows the log')
   assert(peer.match <= log.lastIndex(), 'nobody has more than the leader')
   assert((peer.pendingSnapshot !== 0) === (peer.state === 'StateSnapshot'), 'a snapshot is under way in StateSnapshot alone')
-  if (peer.state !== 'StateReplicate') assert(peer.inflights.count === 0, 'only a stream has messages under way')
+  if (peer.state !== 'StateReplicate') assert(peer.inflights.count === 0, 'appends are in flight only in StateReplicate')
   if (peer.id === id) assert(peer.state === 'StateReplicate', 'a leader streams to itself')
 }

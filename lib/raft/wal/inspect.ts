@@ -316,5 +316,5 @@ const readOnlyFiles: WalFiles = {
 }
 
 function refuse(): Promise<never> {
-  return Promise.reject(new Error('this directory is only looked at'))
+  return Promise.reject(new Error('this directory is opened read-only'))
 }

@@ -11,7 +11,7 @@ export const endTag = 2
 /** Bytes of an end record's payload: its tag, chunks, bytes. */
 export const endPayloadBytes = 17
 const endRecordBytes = paddedBytes(endPayloadBytes)
-const consequence = 'The snapshot is not there; the log still is. Check the disk'
+const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 /** Small records are read together. */
 const readAheadBytes = 256 * 1024
 const placesApartBytes = 64 * 1024

@@ -26,7 +26,7 @@ import {
   snapshotMagic,
 } from './snapshot-reader.js'
 
-const consequence = 'The snapshot is not there; the log still is. Check the disk'
+const consequence = 'The snapshot is unavailable, but the log is unaffected. Check the disk'
 
 export interface SnapshotsOptions {
   /** Holds nothing but snapshots; created when missing. */

@@ -38,7 +38,7 @@ const look = ({ term = 1, conf: now = conf([1, 2], [3]), commitIndex = 100, matc
 const fresh = () => new Health({ lagEntriesMax: 10, lateMs: 1_000 })
 const of = (view: AutopilotView, id: RaftId) => view.members.get(id)
 
-t.test('a new leader holds nobody’s silence against it from before it led', async (t) => {
+t.test('a new leader ignores silence from before its term', async (t) => {
   const health = fresh()
   t.equal(of(health.look(look({ heard: { 2: 5 } }), 90_000), 2)?.heardAtMs, 90_000)
   t.equal(of(health.look(look({ heard: { 2: 5 } }), 90_500), 2)?.heardAtMs, 90_000)
@@ -46,7 +46,7 @@ t.test('a new leader holds nobody’s silence against it from before it led', as
   t.equal(of(health.look(look({ term: 2, heard: { 2: 90_400 } }), 90_900), 2)?.heardAtMs, 90_900, 'another term')
 })
 
-t.test('after a stall of this process silence counts from its end: what was sent lies unread in the sockets', async (t) => {
+t.test('after a stall, silence is measured from the end of the stall', async (t) => {
   const health = fresh()
   health.look(look({ heard: { 2: 100 } }), 100)
   t.equal(of(health.look(look({ heard: { 2: 100 } }), 60_000), 2)?.heardAtMs, 60_000)
@@ -58,7 +58,7 @@ t.test('a member that was just added has had no chance to speak', async (t) => {
   t.equal(of(health.look(look({ conf: conf([1, 4]) }), 101_000), 4)?.heardAtMs, 101_000)
 })
 
-t.test('caught up counts without a break, and never for one that acknowledged nothing', async (t) => {
+t.test('lagging resets the caught-up time, and a member that acknowledged nothing is not caught up', async (t) => {
   const health = fresh()
   const since = (match: number, nowMs: number, commitIndex = 100) =>
     of(health.look(look({ match: { 3: match }, commitIndex }), nowMs), 3)?.caughtUpSinceMs
@@ -86,7 +86,7 @@ const fate = fc.record({
   silentForMs: fc.oneof(fc.integer({ min: 1_000, max: 40_000 }), fc.constant(Number.POSITIVE_INFINITY)),
 })
 
-t.test('through deaths and absences no step costs the quorum, and what died is replaced while there are learners', async (t) => {
+t.test('no step loses the quorum, and dead voters are replaced while learners remain', async (t) => {
   let replaced = 0
   fc.assert(
     fc.property(fc.array(fate, { minLength: 4, maxLength: 6 }), (fates) => {
@@ -113,7 +113,7 @@ t.test('through deaths and absences no step costs the quorum, and what died is r
         const { step } = planAutopilot(view, nowMs, options)
         if (step === undefined) continue
         const next = changeSimply(now, [{ type: typeOf[step.act], nodeId: step.id }])
-        // Whoever went silent less than an election timeout ago still counts as healthy.
+        // A member that went silent less than an election timeout ago still counts as healthy.
         const believed = next.voters.filter((id) => isUp(id, nowMs) || nowMs - (heard[id] ?? 0) <= electionMs)
         if (believed.length * 2 <= next.voters.length || removed.has(step.id)) return false
         if (step.act === 'remove') removed.add(step.id)

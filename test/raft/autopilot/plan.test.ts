@@ -13,7 +13,7 @@ const nowMs = 1_000_000
 const electionMs = 1_000
 const options = (voters: number) => resolveAutopilotOptions({ voters, stableMs: 10_000, deadMs: 30_000 }, electionMs)
 
-/** What becomes of a member: its silence, and since how long it has caught up. */
+/** Member health fixtures, by silence and by time caught up. */
 const ready: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: nowMs - 20_000 }
 const young: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: nowMs - 500 }
 const behind: MemberHealth = { heardAtMs: nowMs, caughtUpSinceMs: undefined }
@@ -45,7 +45,7 @@ const step = (situation: Situation): string => {
   return found === undefined ? 'nothing' : `${found.act} ${found.id}`
 }
 
-t.test('what is done next, by situation', async (t) => {
+t.test('each situation leads to the expected step', async (t) => {
   const table: readonly (readonly [string, string, Situation])[] = [
     ['all is as wished', 'nothing', { wanted: 3, voters: { 2: ready, 3: ready } }],
     ['a stable learner fills a free place', 'promote 4', { wanted: 3, voters: { 2: ready }, learners: { 4: ready } }],
@@ -108,7 +108,7 @@ t.test('inside a joint configuration nothing is planned', async (t) => {
   t.match(planAutopilot(view, nowMs, options(3)), { step: undefined, waiting: [{ why: /under way/ }] })
 })
 
-t.test('what waits says for what', async (t) => {
+t.test('the plan gives a reason for each wait', async (t) => {
   const why = (situation: Situation): readonly string[] => plan(situation).waiting.map(({ id, why }) => `${id ?? 'all'}: ${why}`)
   t.same(why({ wanted: 3, voters: { 2: ready, 3: silent } }), ['3: silent for 5000 ms; it counts as dead after 30000 ms'])
   t.same(why({ wanted: 3, voters: { 2: ready, 3: dead } }), [

@@ -8,7 +8,7 @@ import type { Ask, MemberOptions, Tell } from './member-process.js'
 
 const program = fileURLToPath(new URL('member-process.js', import.meta.url))
 
-/** Processes with a network between them: this one. */
+/** Child processes whose messages this process relays. */
 class Processes {
   readonly #children = new Map<number, ChildProcess>()
   readonly #checks = new Set<() => void>()
@@ -68,7 +68,7 @@ class Processes {
   }
 
   #send(to: number, ask: Ask): void {
-    // Whoever is gone hears nothing; the error says that its channel closed meanwhile.
+    // Ignore the error from a child that has exited.
     this.#children.get(to)?.send(ask, () => undefined)
   }
 }

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Group } from '../raft-group.js'
 
-/** Election timeouts of 200 ms: whoever is silent for twice as long is dead. */
+/** The election timeout is 200 ms. A member that is silent for twice as long is dead. */
 const autopilot = { voters: 3, stableMs: 100, deadMs: 400 }
 
 t.test('a voter that is gone for ever is replaced by a learner, one step at a time, and may not come back', async (t) => {

@@ -46,7 +46,7 @@ t.test('what is encoded decodes to the same', (t) => {
   t.end()
 })
 
-t.test('bytes that are no change are refused, naming the entry', (t) => {
+t.test('malformed change data is refused, naming the entry', (t) => {
   for (const text of ['x1', 'v', 'v0', 'v-1', 'v1,v2', ' v1', 'v1  v2', 'sometimes v1', 'v99999999999999999999', 'v1\n']) {
     t.throws(
       () => decoded('EntryConfChangeV2', text),

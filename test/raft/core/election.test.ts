@@ -46,7 +46,7 @@ t.test('granting a vote restarts the election clock; refusing one, or granting a
   t.end()
 })
 
-t.test('within a term the vote stays, whatever role is lost', (t) => {
+t.test('the vote survives role changes within a term', (t) => {
   const follower = new Peer(1, { hardState: { term: 2, vote: 2, commit: 0 } })
   follower.step('MsgApp', 3, 2)
   t.equal(follower.node.raft.vote, 2, 'a leader of the term does not clear it')
@@ -63,7 +63,7 @@ t.test('within a term the vote stays, whatever role is lost', (t) => {
   t.end()
 })
 
-t.test('a vote is refused to a second candidate although the first one is only a peer that asked', (t) => {
+t.test('a second candidate is refused even though the first has not won', (t) => {
   const voter = new Peer(1)
   voter.step('MsgVote', 2, 1)
   voter.step('MsgVote', 3, 1)
@@ -265,7 +265,7 @@ t.test(
   },
 )
 
-t.test('a server with a higher term and a shorter log does not win, and does not hold up who can [DuelingCandidates]', (t) => {
+t.test('a server with a higher term and a shorter log neither wins nor blocks others [DuelingCandidates]', (t) => {
   const cluster = group(3)
   cluster.isolate(3)
   cluster.elect(1)
@@ -330,7 +330,7 @@ t.test('two candidates of one term never both win', (t) => {
   t.end()
 })
 
-t.test('local messages, responses of strangers and messages without a term are refused at the door', (t) => {
+t.test('step refuses local messages, responses from non-members and messages without a term', (t) => {
   const { node } = new Peer(1)
   for (const type of ['MsgHup', 'MsgBeat', 'MsgCheckQuorum', 'MsgStorageAppendResp', 'MsgUnreachable'] as const) {
     t.throws(() => node.step(makeMessage(type, 2, 1, 0)), { code: 'ERR_STEP_LOCAL_MSG' }, type)
@@ -359,7 +359,7 @@ t.test('a follower that forgets its leader stays in its term, may vote, and reme
   t.end()
 })
 
-t.test('a follower on whose silence lease reads rely does not forget its leader', (t) => {
+t.test('with lease reads a follower does not forget its leader', (t) => {
   const follower = new Peer(1, { checkQuorum: true, readOnlyOption: 'lease' })
   follower.step('MsgHeartbeat', 2, 1)
   follower.node.forgetLeader()
@@ -367,7 +367,7 @@ t.test('a follower on whose silence lease reads rely does not forget its leader'
   t.end()
 })
 
-t.test('a late vote of a lost election is no pre-vote', (t) => {
+t.test('a late vote from a lost election does not count as a pre-vote', (t) => {
   const peer = new Peer(1, { preVote: true })
   peer.node.campaign()
   peer.take()

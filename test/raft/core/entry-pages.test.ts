@@ -31,7 +31,7 @@ function print(entries: readonly Entry[]): string {
   return JSON.stringify(entries.map(({ type, term, index, data }) => [type, term, index, data.length, data[0], data.at(-1)]))
 }
 
-t.test('what is packed reads as it was, whatever is appended, cut off and dropped', async (t) => {
+t.test('packed entries read back unchanged after appends, truncation and compaction', async (t) => {
   let packed = 0
   fc.assert(
     fc.property(fc.array(acts, { minLength: 1, maxLength: 12 }), fc.nat(), fc.nat(), (list, from, length) => {

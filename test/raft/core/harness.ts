@@ -179,7 +179,7 @@ export class Peer {
     return messages
   }
 
-  /** As `take`, but nothing is wanted of the messages. */
+  /** Like `take`, but discards the messages. */
   settle(): this {
     this.take()
     return this
@@ -251,7 +251,7 @@ export class Group {
     try {
       this.peers.find(({ id }) => id === m.to)?.node.step(m)
     } catch (error) {
-      // As a runner does: a response of a former member, or a proposal that came too late.
+      // Like the runner, ignore responses from former members and late proposals.
       if (!isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND') && !isRaftError(error, 'ERR_PROPOSAL_DROPPED')) throw error
     }
   }

@@ -9,7 +9,7 @@ function at(monotonicMs: number, wallMs = monotonicMs): Moment {
   return { monotonicMs, wallMs }
 }
 
-/** Three peers whose promises of before the start have lapsed, led by the first. */
+/** Three peers whose startup promises have expired. Peer 1 leads. */
 function led(start: ConstructorParameters<typeof Peer>[1] = bound): Group {
   const peers = group(3, start)
   for (const peer of peers.peers) peer.node.raft.ticksSincePromise = 1_000
@@ -52,7 +52,7 @@ function beaten(leftAtMs: readonly number[]): { leader: Peer; answer: (at: numbe
   return { leader, answer }
 }
 
-t.test('an answer that comes late makes no lease longer, and one that was overtaken makes none shorter', (t) => {
+t.test('a late response does not extend a lease, and a reordered response does not shorten it', (t) => {
   const { leader, answer } = beaten([100, 200])
   answer(1)
   answer(0)
@@ -74,7 +74,7 @@ t.test('a lease counts from the heartbeat that was answered, however many have l
   t.end()
 })
 
-t.test('of two clocks the one that says that more time has passed is believed', (t) => {
+t.test('a lease uses the clock that shows more elapsed time', (t) => {
   const peers = led()
   beat(peers, 1_000)
   const { node } = peers.peer(1)
@@ -98,7 +98,7 @@ t.test('followers that promise nothing do not count, whatever their leader belie
   t.end()
 })
 
-t.test('who promised votes for nobody, itself included, and forgets no leader, until its ticks have passed', (t) => {
+t.test('a peer neither votes, campaigns nor forgets its leader until its promise expires', (t) => {
   const peers = led()
   beat(peers, 0)
   const follower = peers.peer(2)
@@ -118,7 +118,7 @@ t.test('who promised votes for nobody, itself included, and forgets no leader, u
   t.end()
 })
 
-t.test('a term that nobody leads yet does not free who promised', (t) => {
+t.test('a new term without a leader does not release a promise', (t) => {
   const peers = led()
   beat(peers, 0)
   const follower = peers.peer(2)
@@ -133,7 +133,7 @@ t.test('a term that nobody leads yet does not free who promised', (t) => {
   t.end()
 })
 
-t.test('a peer that starts is bound by what it may have promised in an earlier life', (t) => {
+t.test('a starting peer is bound by promises it may have made before the restart', (t) => {
   const peer = new Peer(2, { ...bound, log: [1], hardState: { term: 1, vote: 0, commit: 1 } })
   peer.step('MsgPreVote', 3, 2, { index: 9, logTerm: 1 })
   peer.node.campaign()

@@ -15,7 +15,7 @@ interface Start {
   readonly maxApplyingBytes?: number
 }
 
-/** A log with these terms in storage and then these beside it, behind a snapshot of term 1. */
+/** A log with stable and unstable entries of the given terms, after a snapshot of term 1. */
 function logOf({
   stable = [],
   unstable = [],
@@ -104,7 +104,7 @@ t.test('terms are known from just before the first entry to the last', (t) => {
   t.end()
 })
 
-t.test('the guess where logs meet skips whole terms, and stops where ours are unknown', (t) => {
+t.test('the conflict hint skips whole terms and stops at unknown terms', (t) => {
   const rows: [terms: number[], index: number, term: number, expected: [index: number, term: number]][] = [
     [[2, 2, 2], 3, 3, [3, 2]],
     [[2, 2, 2], 3, 2, [3, 2]],
@@ -200,7 +200,7 @@ t.test('an entry larger than the bound is applied alone', (t) => {
   t.end()
 })
 
-t.test('nothing is applied while a snapshot waits to be', (t) => {
+t.test('no entry is applied while a snapshot is pending', (t) => {
   const log = logOf({ stable: [1] })
   log.restore(snapshotAt(10, 2, conf([1])))
   log.append(entriesOf([2], 11))
@@ -211,7 +211,7 @@ t.test('nothing is applied while a snapshot waits to be', (t) => {
   t.end()
 })
 
-t.test('entries come in one piece from storage and beside it, within the bound', (t) => {
+t.test('a slice joins stable and unstable entries within the size limit', (t) => {
   const size = entrySizeBytes(entry(1, 1))
   const counts = fc.tuple(fc.nat(5), fc.nat(5)).filter(([stable, unstable]) => stable + unstable > 0)
   fc.assert(

@@ -26,7 +26,7 @@ t.test('the single-server change bug of 2015: a change of a lost leader and one 
   cluster.settle()
   t.same(second.conf.voters, [2, 3, 4], 'committed by an entry of its own term first')
   cluster.heal()
-  first.node.raft.becomeFollower(second.term, 0) // as at the first word from another term
+  first.node.raft.becomeFollower(second.term, 0) // as on the first message from the new term
   cluster.elect(1)
   t.not(first.state, 'StateLeader', 'whose log lacks the committed change does not win')
   cluster.elect(3)
@@ -47,7 +47,7 @@ t.test('a change that another leader overwrites takes no effect, whoever had it 
   cluster.peer(3).node.campaign()
   cluster.settle()
   cluster.heal()
-  // 3 lacks the entry and had the vote of nobody who has it but 1, which refuses: nobody leads in its term.
+  // Peer 3 lacks the entry, so it cannot win this term.
   t.not(cluster.peer(3).state, 'StateLeader')
   cluster.elect(2)
   t.same(cluster.peer(2).conf.voters, [1, 2], 'the one that had it leads, and it counts')
@@ -91,7 +91,7 @@ t.test('a snapshot is sent with the configuration of its own index, not with the
   t.end()
 })
 
-t.test('who is no voter any more disturbs nobody, however high its term', (t) => {
+t.test('a former voter cannot disrupt the group, however high its term', (t) => {
   const cluster = elected(4, { checkQuorum: true, preVote: true })
   cluster.peer(1).node.proposeConfChange(one('r', 4))
   cluster.settle()

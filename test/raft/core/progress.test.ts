@@ -121,7 +121,7 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
     next: number,
   ]
   const rows: Row[] = [
-    ['replicate', 5, 10, 5, 5, false, 10], // old: that much is known to be there
+    ['replicate', 5, 10, 5, 5, false, 10], // stale: this index is known to match
     ['replicate', 5, 10, 4, 4, false, 10],
     ['replicate', 5, 10, 9, 9, true, 6],
     ['probe', 0, 0, 0, 0, false, 0],
@@ -149,7 +149,7 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
   t.end()
 })
 
-t.test('a commit index is told once, and again when what was sent is in doubt', (t) => {
+t.test('a commit index is sent once, and again if it may have been lost', (t) => {
   const peer = progress(3, 4)
   peer.becomeReplicate()
   t.ok(peer.canBumpCommit(2), 'nothing was told yet')

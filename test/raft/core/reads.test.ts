@@ -205,7 +205,7 @@ t.test('with a lease reads are answered at once, after the first commit', (t) =>
   t.end()
 })
 
-t.test('whoever stops leading forgets its reads', (t) => {
+t.test('a leader that steps down drops its pending reads', (t) => {
   const leader = readyLeader()
   leader.node.readIndex(ctx('a'))
   leader.take()

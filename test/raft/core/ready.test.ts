@@ -173,7 +173,7 @@ t.test('a snapshot written in an earlier term is in place all the same', (t) => 
   t.end()
 })
 
-t.test('entries that were being applied when a snapshot came do not turn the clock back', (t) => {
+t.test('entries being applied when a snapshot arrives do not lower the applied index', (t) => {
   const follower = asyncPeer(2)
   follower.step('MsgApp', 1, 1, { entries: entriesOf([1, 1]), commit: 2 })
   write(follower, next(follower).append!)

@@ -64,7 +64,7 @@ t.test('a change that is dropped does not stand in the way of the next', (t) => 
   t.end()
 })
 
-t.test('a joint configuration is left before anything else changes, and nothing else is left', (t) => {
+t.test('a joint configuration must be left before other changes, and only a joint one can be left', (t) => {
   const alone = new Peer(1, { voters: [1] }).becomeLeader().settle()
   alone.node.proposeConfChange(change(''))
   t.equal(lastEntry(alone).type, 'EntryNormal', 'not joint: nothing to leave')
@@ -81,7 +81,7 @@ t.test('a joint configuration is left before anything else changes, and nothing 
   t.end()
 })
 
-t.test('a layer above may vouch for its changes', (t) => {
+t.test('validation of configuration changes can be disabled', (t) => {
   const leader = new Peer(1, { voters: [1], disableConfChangeValidation: true }).becomeLeader()
   leader.node.proposeConfChange(change('l2'))
   leader.node.proposeConfChange(change('l3'))
@@ -124,7 +124,7 @@ t.test('an automatic joint configuration is left by the next leader if the first
   t.end()
 })
 
-t.test('a transfer puts off leaving a joint configuration, and a failed transfer no longer than that', (t) => {
+t.test('leaving a joint configuration waits for a transfer, and resumes if the transfer fails', (t) => {
   const cluster = elected(3)
   const leader = cluster.peer(1)
   leader.node.proposeConfChange(change('l4 l5'))
@@ -187,7 +187,7 @@ t.test('a leader that is removed or made a learner takes no proposals; asked to,
   t.end()
 })
 
-t.test('an acknowledgement of a removed member is refused at the door', (t) => {
+t.test('step refuses an acknowledgement from a removed member', (t) => {
   const cluster = elected(3)
   cluster.peer(1).node.proposeConfChange(change('r3'))
   cluster.settle()
@@ -214,7 +214,7 @@ t.test('an illegal change is refused and leaves everything as it was', (t) => {
   t.end()
 })
 
-t.test('a forwarded proposal that claims to be a change and is none touches nothing', (t) => {
+t.test('a malformed forwarded configuration change has no effect', (t) => {
   const leader = new Peer(1, { voters: [1] }).becomeLeader().settle()
   const before = leader.node.raft.log.lastIndex()
   const bad = { ...entry(0, 0, 'v2 nonsense'), type: 'EntryConfChangeV2' as const }

@@ -264,7 +264,7 @@ t.test('a new leader replaces what its predecessor did not commit, and nothing e
   t.end()
 })
 
-t.test('acknowledgements lost or turned around cost time, not entries [LogReplicationWithReorderedMessage]', (t) => {
+t.test('lost or reordered acknowledgements lose no entries [LogReplicationWithReorderedMessage]', (t) => {
   const cluster = group(3)
   cluster.elect(1)
   const held: Message[] = []

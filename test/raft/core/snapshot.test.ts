@@ -34,7 +34,7 @@ t.test('§5.1: a follower whose entries are gone gets a snapshot, and nothing el
   t.end()
 })
 
-t.test('no snapshot is sent to a follower that was not heard of', (t) => {
+t.test('no snapshot is sent to an inactive follower', (t) => {
   const leader = compactedLeader()
   const progress = leader.node.raft.tracker.get(3)!
   progress.reset(0, 1)
@@ -124,7 +124,7 @@ t.test(
   },
 )
 
-t.test('a snapshot of what is committed is not restored; the answer tells what is', (t) => {
+t.test('a snapshot of committed entries is ignored and answered with the commit index', (t) => {
   const follower = new Peer(1, { log: [1, 1, 1], hardState: { term: 1, vote: 0, commit: 2 } })
   follower.step('MsgSnap', 2, 1, { snapshot: snapshotAt(2, 1, conf([1, 2, 3])) })
   t.match(follower.take(), [{ type: 'MsgAppResp', index: 2 }])

@@ -29,7 +29,7 @@ t.test('the voters that are left ask one after the other, and the first one wins
   t.end()
 })
 
-t.test('who has just given its vote does not ask for others, though its turn comes', (t) => {
+t.test('a peer that has just voted does not campaign at its turn', (t) => {
   const peers = led()
   const follower = peers.peer(3)
   const succession = new Succession(follower.node)
@@ -42,7 +42,7 @@ t.test('who has just given its vote does not ask for others, though its turn com
   t.end()
 })
 
-t.test('a leader that is heard after the news of its death is followed again', (t) => {
+t.test('a leader reported dead is followed again when its message arrives', (t) => {
   const peers = led()
   const succession = new Succession(peers.peer(3).node)
   succession.dead(1)
@@ -56,7 +56,7 @@ t.test('a leader that is heard after the news of its death is followed again', (
   t.end()
 })
 
-t.test('who promised its leader not to replace it believes no news of its death', (t) => {
+t.test('a peer with a vote promise ignores reports that its leader is dead', (t) => {
   const peers = led({ votePromise: 800 })
   t.equal(new Succession(peers.peer(2).node).dead(1), undefined)
   t.equal(peers.peer(2).node.basicStatus().lead, 1)

@@ -11,7 +11,7 @@ function leads(cluster: Group, id: number): boolean {
   return cluster.peer(id).state === 'StateLeader' && cluster.peers.every((peer) => peer.node.raft.lead === id)
 }
 
-/** Asks 1 to hand over to 3, which does not hear of it. */
+/** Starts a transfer from peer 1 to peer 3, which does not receive the messages. */
 function stuckTransfer(start: Parameters<typeof group>[1] = {}): Group {
   const cluster = elected(3, start)
   cluster.isolate(3)

@@ -1,4 +1,4 @@
-// What a peer is given and must not believe: options, messages, changes. What does not even decode: test/fuzz.
+// Invalid options, messages and membership changes. Undecodable input is covered in test/fuzz.
 import t, { type Test } from 'tap'
 import { encodeConfChange, MemoryStorage, type Message, makeMessage, RawNode } from '../../../lib/raft/core/index.js'
 import { Raft } from '../../../lib/raft/raft.js'
@@ -101,7 +101,7 @@ t.test('everything else among the options is refused when it is not what it must
   t.end()
 })
 
-t.test('a table of options without a row for each option is no table', (t) => {
+t.test('the test tables cover every option', (t) => {
   const others = [
     'snapshotBytesPerSecond',
     'bootstrap',
@@ -118,7 +118,7 @@ t.test('a table of options without a row for each option is no table', (t) => {
   t.end()
 })
 
-t.test('the face refuses a bad id, bad first voters and a machine that is none, by their own names', async (t) => {
+t.test('Raft.open refuses an invalid id, bootstrap list or state machine by name', async (t) => {
   const machine = { codec: { encode: bytes, decode: String }, apply: () => 0, snapshot: () => [], restore: async () => {} }
   const options = { id: 1, clusterId, transport: good.transport, stateMachine: machine as never }
   for (const [option, values] of [
@@ -200,7 +200,7 @@ t.test(
   },
 )
 
-t.test('what is over a limit or makes no sense is refused to its proposer, and the peer goes on', async (t) => {
+t.test('an oversized or invalid proposal is refused, and the peer keeps running', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3], { maxEntryBytes: 100 })
   await t.rejects(leader.runner.propose(new Uint8Array(101)), { code: 'ERR_SKEIN_TOO_LARGE', detail: { size: 101, limit: 100 } })
@@ -251,7 +251,7 @@ t.test('a broken or foreign frame of every kind is visible in the metrics', asyn
   t.ok(after.messagesDropped > before.messagesDropped)
 })
 
-t.test('a leader without what is committed here ends this peer, with both ways to go on', (t) => {
+t.test('a leader that lacks committed entries stops this peer, and the error names both remedies', (t) => {
   const confState = voters(1, 2, 3)
   const storage = new MemoryStorage({
     hardState: { term: 2, vote: 0, commit: 5 },

@@ -60,7 +60,7 @@ async function storm(seed: number, rounds: number): Promise<{ acknowledged: numb
   }
 }
 
-/** One write that is acknowledged after everything else, however often leadership still changes; returns who took it. */
+/** Retries a final write until it is acknowledged. Returns the peer that accepted it. */
 async function writeLast(cluster: Cluster): Promise<Peer> {
   for (let attempt = 1; ; attempt++) {
     const leader = await cluster.leader()

@@ -248,7 +248,7 @@ export class Cluster {
     return this.leader()
   }
 
-  /** As kill -9: no goodbye, and what was not written never will be. */
+  /** Simulates kill -9: no shutdown, and pending writes are lost. */
   async kill(id: RaftId): Promise<void> {
     const peer = this.#live.get(id)
     if (peer === undefined) return
@@ -265,7 +265,7 @@ export class Cluster {
     this.#cut.clear()
   }
 
-  /** Resolves with whoever leads, has told so, and is believed by a majority of those alive. */
+  /** Resolves with the announced leader that a majority of the live peers follows. */
   async leader(among: readonly Peer[] = this.peers): Promise<Peer> {
     let found: Peer | undefined
     await this.until(() => {
@@ -278,7 +278,7 @@ export class Cluster {
     return found as Peer
   }
 
-  /** Resolves when the claim holds; it is looked at whenever a peer applies something or tells news. */
+  /** Resolves once `claim` holds. Checks whenever a peer applies an entry or emits an event. */
   until(claim: () => boolean): Promise<void> {
     const { promise, resolve } = deferred()
     const check = () => {
@@ -313,7 +313,7 @@ export class Cluster {
       },
       sendSnapshotPiece: async (to, piece) => {
         const carry = this.onPiece ?? ((bytes) => bytes)
-        // A task of its own: a network takes time.
+        // Yield to the event loop, as a real network would.
         await new Promise(setImmediate)
         const peer = reach(to)
         if (peer === undefined || !this.#live.has(from)) throw new Error(`no link from ${from} to ${to}`)

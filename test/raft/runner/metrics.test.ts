@@ -8,7 +8,7 @@ import { Tally } from '../../../lib/raft/runner/summary.js'
 import { RoundTrips } from '../../../lib/raft/runner/wire/round-trips.js'
 import { bytes, Cluster, voters } from './cluster.js'
 
-/** A busy machine must not cost the leader its office. */
+/** Slow ticks keep a busy machine from causing an election. */
 const slowTicks = { tickMs: 100 }
 
 async function clusterFor(t: Test): Promise<Cluster> {
@@ -157,7 +157,7 @@ t.test('round trips belong to the heartbeat that was answered, in the term of th
   t.end()
 })
 
-t.test('the lag of the event loop is what ticks come too late by', async (t) => {
+t.test('event loop lag measures how late ticks fire', async (t) => {
   let nowMs = 0
   let fire = () => {}
   const clock: Clock = {

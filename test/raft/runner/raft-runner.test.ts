@@ -35,7 +35,7 @@ t.test('three peers elect one leader and apply the same commands in the same ord
   t.match(follower.runner.status(), { role: 'follower', leader: leader.id, term: status.term })
 })
 
-t.test('a leader that stood still for three election timeouts takes nobody for silent', async (t) => {
+t.test('a leader stalled for three election timeouts counts no peer as unreachable', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   await cluster.until(() => leader.runner.status().quorum.reachable === 3)
@@ -215,7 +215,7 @@ t.test('leadership is handed over on request', async (t) => {
   t.equal((await cluster.leader()).id, target.id)
 })
 
-t.test('a leader is news only when it has applied an entry of its own term', async (t) => {
+t.test('a leader is announced only after applying an entry of its own term', async (t) => {
   const cluster = await clusterFor(t)
   const checks: boolean[] = []
   for (const id of [1, 2, 3]) {
@@ -297,7 +297,7 @@ t.test('a command that the state machine cannot take ends the peer', async (t) =
   t.match(await leader.runner.ended, { message: 'cannot' })
 })
 
-t.test('bounds are kept: size, number and bytes of what waits', async (t) => {
+t.test('limits on the size, number and total bytes of proposals are enforced', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1], { maxEntryBytes: 100, maxPendingProposals: 5, maxPendingReads: 1 })
   await t.rejects(leader.runner.propose(Buffer.alloc(101)), { code: 'ERR_SKEIN_TOO_LARGE', detail: { size: 101, limit: 100 } })
@@ -309,7 +309,7 @@ t.test('bounds are kept: size, number and bytes of what waits', async (t) => {
   t.match(reads, [{ status: 'fulfilled' }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
-t.test('a caller may stop waiting: before it is proposed nothing happened, after it nobody knows', async (t) => {
+t.test('aborting cancels a queued proposal and leaves an appended one with an unknown outcome', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   const gone = new AbortController()
@@ -343,7 +343,7 @@ t.test('frames that are malformed, of another version or of another cluster are 
   await leader.runner.propose(bytes('still here'))
 })
 
-t.test('after stop everything is refused, and waiters know that they do not know', async (t) => {
+t.test('after stop, calls are refused and pending proposals have an unknown outcome', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3])
   cluster.isolate(leader.id)

@@ -17,7 +17,7 @@ export interface Operation {
   readonly count: number
 }
 
-/** Operations that change nothing: not counted, so that the counts of those that do stay the same. */
+/** Read-only operations, which `operations` does not count. */
 const looks: ReadonlySet<Operation['verb']> = new Set(['makeDir', 'list', 'open', 'read'])
 
 /** A disk with a page cache: what was not synced may or may not survive a power cut, sector by sector, name by name. */

@@ -1,5 +1,4 @@
-// The log under fire, one named fault after the other. The outcome is always what was acknowledged, or a refusal that names file,
-// place and remedy; never less, never something else.
+// Injects disk faults into the log. Opening must return all acknowledged data or fail with file, offset and remedy.
 import t from 'tap'
 import { isSkeinError, type SkeinError } from '../../../lib/base/errors.js'
 import { below, seededRandom } from '../../../lib/base/random.js'
@@ -42,7 +41,7 @@ type Outcome =
   | { readonly kind: 'opened'; readonly entries: number; readonly repaired: boolean }
   | { readonly kind: 'refused'; readonly error: SkeinError }
 
-/** Opens, and checks that the outcome is one of the two allowed: whole entries from the first on, or a refusal with all it must say. */
+/** Opens the log and checks for an allowed outcome: an intact prefix of the entries, or a complete error. */
 async function openAndCheck(files: FaultyDisk): Promise<Outcome> {
   let opened: RaftDiskOpened
   try {
@@ -65,7 +64,7 @@ async function openAndCheck(files: FaultyDisk): Promise<Outcome> {
   return { kind: 'opened', entries: contents.entries.length, repaired: repaired !== undefined }
 }
 
-/** Both at least `atLeast` times: a fault that only ever has one outcome is not the fault it is meant to be. */
+/** Counts outcomes. Both must occur `atLeast` times, or the injected fault is not working as intended. */
 class Tally {
   readonly counts: Record<string, number> = {}
   add(what: string): void {
@@ -123,7 +122,7 @@ t.test('any bit of any file flipped: all is there, or a refusal; nothing acknowl
       }
     }
   }
-  // What is opened has its flip in the padding between records.
+  // A log opens only if the flipped bit is in the padding between records.
   t.ok((tally.counts.refused ?? 0) > 10 * (tally.counts.opened ?? 0), JSON.stringify(tally.counts))
 })
 
@@ -135,7 +134,7 @@ t.test('sectors lost, doubled or swapped, anywhere: all is there, the last write
   const check = (name: string, outcome: Outcome): void => {
     tally.add(`${name} ${outcome.kind === 'opened' && outcome.entries < count ? 'shortened' : outcome.kind}`)
     if (outcome.kind === 'refused' || outcome.entries === count) return
-    // Only of the last record may it be said that it never arrived.
+    // Only the last record may be treated as torn.
     if (outcome.entries !== count - 1 || !outcome.repaired) t.fail(`${name}: ${outcome.entries} of ${count} entries`)
   }
   for (const path of segments(files)) {
@@ -213,7 +212,7 @@ t.test('what a cut-short write left is gone for good: the next, shorter write is
   const start = Math.ceil(usedBytes(files.bytes(path)) / 8) * 8
   await disk.append([{ entries: [entry(2, 1, 3000)] }])
   const torn = files.bytes(path)
-  // Of the long write all sectors came but the first; behind a short write the rest would look like acknowledged bytes.
+  // The long write lost only its first sector. After a short write, its remainder would look like acknowledged data.
   torn.fill(0, start, Math.ceil(start / sectorBytes) * sectorBytes)
   files.put(path, torn)
   const reopened = await RaftDisk.open({ dir, ...owner, files, growBytes: 1024 })

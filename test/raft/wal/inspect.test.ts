@@ -40,7 +40,7 @@ async function bytesOf(dir: string): Promise<Readonly<Record<string, string>>> {
   )
 }
 
-t.test('a whole log is told file by file: records, entries, terms, votes, snapshots', async (t) => {
+t.test('an intact log is reported file by file: records, entries, terms, votes, snapshots', async (t) => {
   const dir = await tempDir(t)
   await makeLog(dir)
   const report = await inspectLog(dir)

@@ -41,7 +41,7 @@ function unpack(reader: Unpacker, like: Plain): Plain {
   return like.map((item) => unpack(reader, item))
 }
 
-t.test('what is packed is what the general encoder makes of it, and each reads the other', async () => {
+t.test('Packer and Unpacker agree with the general MessagePack codec', async () => {
   fc.assert(
     fc.property(plain, (value) => {
       const packed = Buffer.from(pack(new Packer(1 << 20), value).finish())

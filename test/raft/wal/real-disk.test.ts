@@ -1,4 +1,4 @@
-// The log on real file systems and beside real processes: what no model of a disk can vouch for.
+// Tests the log with real file systems and processes, for behaviour that a disk model cannot show.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
@@ -89,7 +89,7 @@ t.test('a lock that a power cut left half made is made anew', async (t) => {
   await (await RaftDisk.open({ dir, ...owner })).disk.close()
 })
 
-t.test('a refused log leaves the directory free for who looks at it', async (t) => {
+t.test('a refused log leaves the directory unlocked', async (t) => {
   const dir = await tempDir(t)
   await (await RaftDisk.open({ dir, ...owner })).disk.close()
   await t.rejects(RaftDisk.open({ dir, ...owner, nodeId: 8 }), { code: 'ERR_SKEIN_DIR_UNUSABLE' })

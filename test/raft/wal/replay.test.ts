@@ -21,7 +21,7 @@ function contentsOf(...batches: readonly WalBatch[]) {
   return replay.contents()
 }
 
-t.test('records that are whole and do not add up are refused in words', (t) => {
+t.test('intact but inconsistent records are refused with an explanation', (t) => {
   const rows: readonly [string, readonly WalBatch[], RegExp][] = [
     [
       'committed entries behind the last one',
@@ -60,7 +60,7 @@ t.test('an installed snapshot ends what was there, a taken one keeps what follow
   t.end()
 })
 
-t.test('what may not follow the log is a bug of ours, and is not written', (t) => {
+t.test('an invalid batch is a bug and is not written', (t) => {
   const rows: readonly [WalBatch, RegExp][] = [
     [{ entries: run(7, 8) }, /follow the log without a gap/],
     [{ hardState: { term: 1, vote: 0, commit: 3 } }, /terms never fall/],

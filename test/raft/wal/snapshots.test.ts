@@ -128,7 +128,7 @@ t.test('a power cut between any two steps of installing a snapshot leaves the ol
   t.ok(seen.old > 10 && seen.new > 10, `${seen.old} found the old state, ${seen.new} the new one`)
 })
 
-t.test('a new peer whose first snapshot came and whose log did not hear of it yet begins again', async (t) => {
+t.test('a new peer starts again if its first snapshot was stored but not marked in the log', async (t) => {
   const open = (files: FaultyDisk) => RaftDisk.open({ dir: '/data', clusterId: 'c1u2s3t4e5r6', nodeId: 4, files })
   const files = new FaultyDisk()
   const { disk } = await open(files)
@@ -159,7 +159,7 @@ t.test('a log whose snapshot is gone, and snapshots whose log is gone, are refus
   await t.rejects(open(withoutLog), { code: 'ERR_SKEIN_CORRUPT', message: /log is missing/ })
 })
 
-t.test('two who let go of the same snapshots at once do not stumble over each other', async (t) => {
+t.test('concurrent removals of the same snapshots do not conflict', async (t) => {
   const snapshots = await Snapshots.open({ dir, files: new FaultyDisk(), keep: 1 })
   for (const index of [10, 20, 30]) await snapshots.save(meta(index), chunks)
   await Promise.all([snapshots.prune(meta(30)), snapshots.prune(meta(30)), snapshots.dropUnmarked(meta(30))])

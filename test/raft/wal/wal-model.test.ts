@@ -18,7 +18,7 @@ type Command =
   | { readonly type: 'release' }
   | { readonly type: 'reopen' }
   | { readonly type: 'power-cut'; readonly afterOperations: number }
-  /** The process alone: what it wrote can still be read, and is not durable yet. */
+  /** Kills only the process. Its writes stay readable but are not yet durable. */
   | { readonly type: 'kill'; readonly afterOperations: number }
 
 const commands: fc.Arbitrary<Command> = fc.oneof(

@@ -289,7 +289,7 @@ t.test('term, vote and commit that were last written in a released segment are c
   t.strictSame((await open(disk, { segmentBytes: 200 })).contents.hardState, hard(3, 9, 20))
 })
 
-t.test('an installed snapshot with nothing behind it leaves nothing behind it', async (t) => {
+t.test('an installed snapshot without later entries leaves an empty log', async (t) => {
   const disk = new FaultyDisk()
   const { wal } = await open(disk)
   await wal.append([{ entries: run(1, 9), hardState: hard(1, 0, 0) }])

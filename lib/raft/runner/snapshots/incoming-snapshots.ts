@@ -96,7 +96,7 @@ export class IncomingSnapshots {
     const message = open(from, frame)
     const { index, term } = message.snapshot
     if (index !== digest.index || term !== digest.term) {
-      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'snapshot: expected the file that its message speaks of', {
+      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'snapshot: expected the file that its MsgSnap names', {
         path: 'snapshot',
       })
     }
@@ -121,7 +121,7 @@ export class IncomingSnapshots {
   async #finish(): Promise<Answer> {
     const [partial, offered] = [this.#partial, this.#offered]
     if (partial === undefined || offered === undefined)
-      throw new SkeinError('ERR_SKEIN_ABORTED', 'nothing comes in', { what: 'snapshot' })
+      throw new SkeinError('ERR_SKEIN_ABORTED', 'no snapshot is being received', { what: 'snapshot' })
     await this.#parts.disk.snapshotReceived(partial)
     this.#forget()
     this.#refuseIfStopped()
@@ -144,7 +144,7 @@ export class IncomingSnapshots {
   }
 
   async #drop(error: unknown): Promise<void> {
-    debug('a snapshot that came in is dropped: %s', messageOf(error))
+    debug('dropped an incoming snapshot: %s', messageOf(error))
     this.#forget()
     // If the removal fails too, the file is found and checked again at the next offer or start.
     await this.#parts.disk.dropIncomingSnapshot().catch(() => undefined)

@@ -151,7 +151,7 @@ export class PieceReceiver {
 
   piece({ digest, offset, sizeBytes, isIntact }: PieceHead): ReceiverVerdict {
     if (this.#digest === undefined || !isSameDigest(this.#digest, digest)) {
-      return { type: 'refused', code: 'ERR_SKEIN_ABORTED', message: 'this snapshot is not the one that comes in; offer it' }
+      return { type: 'refused', code: 'ERR_SKEIN_ABORTED', message: 'this snapshot is not being received; offer it first' }
     }
     const isNext = offset === this.#haveBytes && sizeBytes > 0 && offset + sizeBytes <= digest.sizeBytes
     return isNext && isIntact ? 'write' : { type: 'again', offset: this.#haveBytes }
@@ -159,7 +159,7 @@ export class PieceReceiver {
 
   /** The piece of the last verdict is in the file. */
   wrote(sizeBytes: number): 'whole' | Answer {
-    assert(this.#digest !== undefined, 'only a piece of what comes in is written')
+    assert(this.#digest !== undefined, 'a piece is written only during a transfer')
     this.#haveBytes += sizeBytes
     return this.#haveBytes === this.#digest.sizeBytes ? 'whole' : { type: 'want', offset: this.#haveBytes }
   }

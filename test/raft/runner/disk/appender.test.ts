@@ -68,7 +68,7 @@ t.test('all that queues while a write is under way shares the next one, in order
   t.equal(disk.metrics.appends, 2)
 })
 
-t.test('a commit index alone costs no write: it rides with the next one, or with the end', async (t) => {
+t.test('a commit index alone is written only with the next batch or at shutdown', async (t) => {
   const { files, disk, storage, appender, log, done } = await setUp(t)
   appender.push(write(1, 1, { vote: 1, entries: [entry(1), entry(2)] }))
   appender.kick()

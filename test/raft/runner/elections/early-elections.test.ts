@@ -14,7 +14,7 @@ function patient(electionTicks = 10, seed = 1) {
   })
   return {
     status,
-    /** Ticks at which it asked, counted from here. */
+    /** Advances by `ticks` and returns the relative ticks at which the peer campaigned. */
     pass(ticks: number): readonly number[] {
       asked = []
       for (now = 1; now <= ticks; now++) impatience.tick()
@@ -35,7 +35,7 @@ t.test('a candidate asks again after three to six tenths of a timeout, then afte
   t.end()
 })
 
-t.test('who follows or leads asks nothing, and a leader that was heard of makes impatient again', (t) => {
+t.test('followers and leaders do not campaign early, and a known leader resets the retry limit', (t) => {
   const { status, pass } = patient()
   t.strictSame(pass(50), [])
   status.raftState = 'StateLeader'
@@ -54,7 +54,7 @@ t.test('who follows or leads asks nothing, and a leader that was heard of makes 
   t.end()
 })
 
-t.test('who has just won the pre-votes waits for votes from the beginning', (t) => {
+t.test('the wait restarts after winning the pre-vote', (t) => {
   const { status, pass } = patient(20)
   Object.assign(status, { raftState: 'StatePreCandidate', lead: 0 })
   t.strictSame(pass(5), [])

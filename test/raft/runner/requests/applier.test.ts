@@ -4,7 +4,7 @@ import { APPLY_THREAD, type ConfState, type Entry, type Message, makeMessage } f
 import { Applier } from '../../../../lib/raft/runner/requests/applier.js'
 import { ListMachine, voters } from '../cluster.js'
 
-/** Each look at it costs a millisecond. */
+/** A clock that advances one millisecond per reading. */
 class CostlyClock implements Clock {
   #nowMs = 0
   now(): number {

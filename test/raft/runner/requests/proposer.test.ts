@@ -92,7 +92,7 @@ t.test('commands of one turn are one append message, in the order they came, eac
   t.same(await Promise.all(outcomes), ['result 0', 'result 1', 'result 2'])
 })
 
-t.test('what one message should not carry goes in several, and a change of members behind all commands before it', async (t) => {
+t.test('large batches are split, and a membership change follows all earlier commands', async (t) => {
   const { node, proposer, drain } = leader()
   const before = node.lastIndex()
   const all = Array.from({ length: 5 }, () => proposer.command(command(20_000), {}))
@@ -105,7 +105,7 @@ t.test('what one message should not carry goes in several, and a change of membe
   void Promise.allSettled([...all, change])
 })
 
-t.test('where not all fit, those that fit are proposed and each of the others hears why', async (t) => {
+t.test('commands that fit are proposed, and the others are refused with a reason', async (t) => {
   const { node, proposer } = leader({ maxUncommittedBytes: 2500 })
   const before = node.lastIndex()
   // With nothing under way, anything fits.
@@ -118,7 +118,7 @@ t.test('where not all fit, those that fit are proposed and each of the others he
   t.equal(node.lastIndex(), before + 3, 'the one behind the refused one still fits')
 })
 
-t.test('a caller that goes before the flush is never proposed; one that goes behind it does not know', async (t) => {
+t.test('a command aborted before the flush is never proposed, and after it has an unknown outcome', async (t) => {
   const { node, proposer } = leader()
   const before = node.lastIndex()
   const [early, late] = [new AbortController(), new AbortController()]
@@ -145,7 +145,7 @@ t.test('commands that wait for the flush count as pending, and are refused by na
   t.equal(node.lastIndex(), before, 'nothing of it is proposed')
 })
 
-t.test('a peer that does not lead refuses each command, with who does', async (t) => {
+t.test('a follower refuses each command and names the leader', async (t) => {
   const { node, proposer } = leader()
   const outcomes = [1, 2].map(() =>
     t.rejects(proposer.command(command(), {}), { code: 'ERR_SKEIN_NOT_LEADER', detail: { leader: '2' } }),
@@ -155,7 +155,7 @@ t.test('a peer that does not lead refuses each command, with who does', async (t
   await Promise.all(outcomes)
 })
 
-t.test('while leadership is handed over a command is for the heir: who asks again finds it', async (t) => {
+t.test('a command during a leadership transfer is refused so that the caller retries', async (t) => {
   const { node, proposer } = leader()
   node.transferLeader(2)
   const refused = proposer.command(new Uint8Array(10), {})

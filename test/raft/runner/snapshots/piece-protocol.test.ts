@@ -130,7 +130,7 @@ t.test('setbacks count until the receiver has more than ever, so a disk that fil
   t.end()
 })
 
-t.test('an answer that names a byte outside the file is worth as much as none', (t) => {
+t.test('an answer with an offset outside the file counts as lost', (t) => {
   const sender = new PieceSender({ sizeBytes: 1000, pieceBytes: 500, window: 1 })
   sender.next()
   sender.answered(1, { type: 'want', offset: 1001 })

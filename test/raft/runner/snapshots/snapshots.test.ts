@@ -20,7 +20,7 @@ async function clusterFor(t: Test, diskOf?: (id: number) => WalFiles): Promise<C
   return cluster
 }
 
-/** A leader with a snapshot of so many bytes and no log before it, and a voter that was down all that time. */
+/** A leader with a snapshot of the given size and a compacted log, and a voter that missed all of it. */
 async function withOneBehind(
   t: Test,
   stateBytes: number,
@@ -142,7 +142,7 @@ t.test('a receiver that was killed goes on with what it has on disk', async (t) 
   t.strictSame(await partials(cluster, behind), [])
 })
 
-t.test('a leader that loses its office stops sending, and the next one finishes', async (t) => {
+t.test('a deposed leader stops sending, and the next leader finishes the transfer', async (t) => {
   const { cluster, options, leader, behind, isBack } = await withOneBehind(t, 16 * MiB)
   const other = cluster.peers.find(({ id }) => id !== leader.id) as Peer
   await cluster.until(() => other.runner.status().appliedIndex === leader.runner.status().appliedIndex)
@@ -204,7 +204,7 @@ t.test(
   },
 )
 
-t.test("the sender's damaged file is told, not sent for ever: another snapshot takes its place", async (t) => {
+t.test('a damaged file at the sender is reported and replaced by a new snapshot', async (t) => {
   const { cluster, options, leader, behind, isBack } = await withOneBehind(t, 4 * MiB)
   const dir = join(cluster.dir(leader.id), 'snapshots')
   for (const name of await readdir(dir)) {
@@ -220,7 +220,7 @@ t.test("the sender's damaged file is told, not sent for ever: another snapshot t
   t.ok(snapshotsTaken <= 2, `${snapshotsTaken} taken`)
 })
 
-t.test('what is left of snapshots that were never finished goes when a peer starts, unless it may go on', async (t) => {
+t.test('startup removes unfinished snapshots unless they can be resumed', async (t) => {
   const cluster = await clusterFor(t)
   const peer = await cluster.start(1, { ...fewSnapshots, bootstrap: voters(1) })
   peer.runner.campaign()

@@ -98,7 +98,7 @@ t.test(
   },
 )
 
-t.test('a machine that cannot tell its state costs space, not its peer', async (t) => {
+t.test('a failing snapshot does not stop the peer', async (t) => {
   const storage = new MemoryStorage()
   const snapshotter = new Snapshotter({
     disk: {} as RaftDisk,
@@ -127,7 +127,7 @@ t.test('a machine that cannot tell its state costs space, not its peer', async (
   t.equal(snapshotter.failures, 1, 'it is tried again in its time')
 })
 
-t.test('one that is asked for as an installed state is applied waits until the log has it, too', async (t) => {
+t.test('a snapshot requested during an install waits until the log has the installed one', async (t) => {
   const storage = new MemoryStorage()
   const applier = { appliedIndex: 50, appliedBytes: 0, canSnapshot: true, conf }
   const disk = { snapshotIndex: 50, saveSnapshot: async () => 100, release: async () => undefined }
@@ -135,7 +135,7 @@ t.test('one that is asked for as an installed state is applied waits until the l
     ...partsOver(storage, applier, disk),
     random: seededRandom(1),
     everyEntries: 100,
-    mark: (meta) => snapshotter.marked(meta, 'stale'), // as the log says of one that is no newer
+    mark: (meta) => snapshotter.marked(meta, 'stale'), // the log reports a snapshot that is not newer as stale
   })
   const index = snapshotter.request()
   snapshotter.startIfDue()

@@ -60,7 +60,7 @@ t.test('a merged append stays within its bound, and one message alone is passed 
   t.equal(coalesce(only), only)
 })
 
-t.test('of acknowledgements the last one leaves; refusals, and those that take something back, all do', async (t) => {
+t.test('only the last acknowledgement is sent, but rejections and lower acknowledgements are kept', async (t) => {
   t.strictSame(coalesce([ack(3), ack(4), ack(4), ack(9)]), [ack(9)])
   t.strictSame(coalesce([ack(3), ack(4, { reject: true }), ack(5)]).length, 3)
   t.strictSame(coalesce([ack(5), ack(4)]).length, 2)
