@@ -36,6 +36,6 @@ t.test('a leader removes itself only if the others can elect under the old confi
     else t.throws(plan, { code: 'ERR_SKEIN_CONF_CHANGE' }, name)
   }
   t.same(planMember('remove', 1, view([1, 2, 3, 4], 3, 2)), { type: 'r', nodeId: 1 }, 'another leader tells them')
-  t.same(planMember('demote', 1, view([1, 2], 2)), { type: 'l', nodeId: 1 }, 'who stays a member tells them itself')
+  t.same(planMember('demote', 1, view([1, 2], 2)), { type: 'l', nodeId: 1 }, 'a leader that stays a member can inform the others')
   t.throws(() => planMember('remove', 1, view([1, 2], 2)), { message: /transferLeadership\(\) first/ })
 })

@@ -74,7 +74,7 @@ t.test('a change of members at the end of the log counts, committed or not', asy
   const dir = await logOf(t, [...three, single('r', 2), single('l', 4)], 3)
   const { members, removed } = await planRecovery(dir)
   t.match(members, { voters: [1, 3], learners: [4] })
-  t.same(removed, [2, 3, 4], 'who may never have heard that it was removed counts, too')
+  t.same(removed, [2, 3, 4], 'a member that may not know of its removal counts too')
 })
 
 t.test('recovery works for a voter whose removal of the only other voter is uncommitted', async (t) => {

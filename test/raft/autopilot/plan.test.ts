@@ -47,7 +47,7 @@ const step = (situation: Situation): string => {
 
 t.test('each situation leads to the expected step', async (t) => {
   const table: readonly (readonly [string, string, Situation])[] = [
-    ['all is as wished', 'nothing', { wanted: 3, voters: { 2: ready, 3: ready } }],
+    ['all is as desired', 'nothing', { wanted: 3, voters: { 2: ready, 3: ready } }],
     ['a stable learner fills a free place', 'promote 4', { wanted: 3, voters: { 2: ready }, learners: { 4: ready } }],
     ['one that caught up just now waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: young } }],
     ['one that lacks entries waits', 'nothing', { wanted: 3, voters: { 2: ready }, learners: { 4: behind } }],
@@ -121,7 +121,7 @@ t.test('the plan gives a reason for each wait', async (t) => {
     '6: silent for 5000 ms',
   ])
   t.match(why({ wanted: 2, voters: { 2: dead } }), [/dead/, /no learner/])
-  t.same(why({ wanted: 3, voters: { 2: ready, 3: ready }, learners: { 4: behind } }), [], 'as wished')
+  t.same(why({ wanted: 3, voters: { 2: ready, 3: ready }, learners: { 4: behind } }), [], 'as desired')
 })
 
 t.test('options out of range are refused by name', async (t) => {

@@ -13,7 +13,7 @@ t.test('a voter that is gone for ever is replaced by a learner, one step at a ti
   for (const id of [4, 5]) await raft.addLearner(id)
   await raft.apply({ add: 1 })
   await peers.until(() => raft.status().autopilot !== undefined)
-  t.match(raft.status().autopilot, { step: undefined, waiting: [] }, 'all is as wished')
+  t.match(raft.status().autopilot, { step: undefined, waiting: [] }, 'all is as desired')
 
   const sizes: number[] = []
   raft.observe((event) => event.type === 'conf' && sizes.push(event.conf.voters.length))

@@ -106,7 +106,7 @@ t.test('a peer neither votes, campaigns nor forgets its leader until its promise
   t.equal(follower.node.basicStatus().lead, 1)
   follower.node.campaign()
   follower.settle()
-  t.equal(follower.state, 'StateFollower', 'told that the leader is dead it waits all the same')
+  t.equal(follower.state, 'StateFollower', 'the peer waits even if the leader is reported dead')
   const ask = () => {
     follower.step('MsgPreVote', 3, follower.term + 1, { index: 99, logTerm: 9 })
     return follower.take().filter(({ type }) => type === 'MsgPreVoteResp').length

@@ -69,7 +69,7 @@ t.test('after a snapshot votes are asked of, and counted from, its members alone
       if (!isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND')) throw error
     }
   }
-  t.equal(follower.state, 'StateCandidate', 'a majority of those that once were members is none')
+  t.equal(follower.state, 'StateCandidate', 'a majority of former members is not a quorum')
   follower.step('MsgVoteResp', 4, follower.term)
   t.equal(follower.state, 'StateLeader')
   t.end()

@@ -152,15 +152,15 @@ t.test('a refusal moves next back to where the logs may meet, never to what is k
 t.test('a commit index is sent once, and again if it may have been lost', (t) => {
   const peer = progress(3, 4)
   peer.becomeReplicate()
-  t.ok(peer.canBumpCommit(2), 'nothing was told yet')
+  t.ok(peer.canBumpCommit(2), 'no commit index was sent yet')
   peer.sentEntries(4, 40)
   peer.sentCommit = 3
   t.notOk(peer.canBumpCommit(3))
   t.ok(peer.canBumpCommit(5))
   peer.sentCommit = 7
-  t.notOk(peer.canBumpCommit(9), 'what was told moves it as far as its log goes')
+  t.notOk(peer.canBumpCommit(9), 'the sent commit index covers the whole log')
   peer.becomeProbe()
-  t.equal(peer.sentCommit, 3, 'the appends may be lost, and the news with them')
+  t.equal(peer.sentCommit, 3, 'the appends may be lost, and the commit index with them')
   t.end()
 })
 

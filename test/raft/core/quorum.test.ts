@@ -27,7 +27,7 @@ t.test('a majority commits what a bare majority has acknowledged', (t) => {
   for (const [ids, indexes, committed] of rows) {
     t.equal(new Majority(ids).committedIndex(acked(indexes)), committed, `voters ${ids}, acknowledged ${JSON.stringify(indexes)}`)
   }
-  t.equal(new Majority([1, 2]).committedIndex(acked({ 1: 5, 2: 5, 9: 100 })), 5, 'who does not vote does not count')
+  t.equal(new Majority([1, 2]).committedIndex(acked({ 1: 5, 2: 5, 9: 100 })), 5, 'a non-voter does not count')
   t.end()
 })
 
@@ -49,7 +49,7 @@ t.test('a majority elects with more than half of all votes, cast or not', (t) =>
   for (const [ids, granted, refused, result] of rows) {
     t.equal(new Majority(ids).voteResult(votes(granted, refused)), result, `voters ${ids}: ${granted} for, ${refused} against`)
   }
-  t.equal(new Majority([1, 2, 3]).voteResult(votes([7, 8, 9], [])), 'VotePending', 'who does not vote does not count')
+  t.equal(new Majority([1, 2, 3]).voteResult(votes([7, 8, 9], [])), 'VotePending', 'a non-voter does not count')
   t.end()
 })
 

@@ -161,7 +161,7 @@ t.test('a follower reported unreachable is probed from what it is known to have'
   t.match(progressOf(leader), { state: 'StateProbe', next: 2, match: 1 })
   leader.step('MsgHeartbeatResp', 2, 1)
   leader.step('MsgAppResp', 2, 1, { index: 1 })
-  t.equal(progressOf(leader).state, 'StateReplicate', 'an answer without news is an answer')
+  t.equal(progressOf(leader).state, 'StateReplicate', 'a response without progress still counts')
   t.end()
 })
 

@@ -17,7 +17,7 @@ t.test('the voters that are left ask one after the other, and the first one wins
   const [second, third] = [2, 3].map((id) => new Succession(peers.peer(id).node)) as [Succession, Succession]
   t.equal(third.dead(1), 1)
   t.equal(second.dead(1), 0)
-  t.equal(second.dead(1), undefined, 'told again it waits for its turn as before')
+  t.equal(second.dead(1), undefined, 'a repeated report keeps the pending turn')
   peers.isolate(1)
   second.turn()
   peers.settle()
@@ -80,7 +80,7 @@ t.test('a candidate lets its votes be counted once, and asks again at its next t
       .take()
       .some(({ type }) => type === 'MsgPreVote')
   }
-  t.notOk(ask(), 'its turn was told in an earlier term')
+  t.notOk(ask(), 'its turn was assigned in an earlier term')
   t.notOk(ask(), 'it counts')
   t.ok(ask())
   t.end()
