@@ -7,6 +7,7 @@
 import type { LogOptions } from '../drivers/driver.js'
 import type { EngineNetwork } from '../model/network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
+import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 
@@ -57,6 +58,8 @@ export interface List<T> {
 export interface Service extends Meta {
   readonly name: string
   readonly spec: ServiceSpec
+  /** The ports of the spec with their defaults, and with the free ports that the cluster chose. */
+  readonly ports?: readonly ResolvedPort[]
   readonly previous?: ServiceSpec
   readonly specVersion: number
   /** The desired number of slots. `running` counts those with a running task. */

@@ -66,6 +66,10 @@ export interface Unit {
   wait(): Promise<UnitEnd>
   /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
   stop(graceMs: number): Promise<void>
+  /** The IP address at which the peer reaches the task's ports. Read after `start` and `recover`. Default 127.0.0.1. */
+  readonly host?: string | undefined
+  /** Ports of 127.0.0.1 by target, such as '80/tcp', for a task whose own address the peer cannot reach. */
+  readonly forwardedPorts?: Readonly<Record<string, number>> | undefined
   /** Removes the task's files. */
   remove(): Promise<void>
   logs(options: LogOptions): AsyncIterable<UnitLogLine>

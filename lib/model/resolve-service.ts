@@ -4,6 +4,7 @@ import { parseConstraints, parseSpread } from './constraints.js'
 import { checkContainerTask, containerSchema, fileAccessEntries, imageSchema, pidsSchema } from './container-schema.js'
 import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.js'
 import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
+import { portsSchema, resolvePorts } from './resolve-ports.js'
 import { cpuNanosOf } from './resources.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import {
@@ -111,6 +112,7 @@ const taskSchema = object({
 const specSchema = object({
   name: nameSchema,
   labels: optional(labelsSchema),
+  ports: optional(portsSchema),
   task: taskSchema,
   mode: optional(object({ replicas: wholeNumber(0, replicasMax, 'tasks to keep running') })),
   placement: optional(
@@ -153,7 +155,7 @@ export function resolveServiceSpec(
   idOf: IdFinder = (_kind, name) => name,
 ): { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec } {
   const spec = checkSpec(value)
-  const resolved = fillDefaults(spec, idOf)
+  const resolved = resolvePorts(fillDefaults(spec, idOf), spec.ports)
   refuseWithoutCommand(resolved)
   refuseLimitBelowReserve(resolved)
   parseConstraints(resolved.placement.constraints)

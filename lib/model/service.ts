@@ -5,7 +5,7 @@ import type { HealthCheck } from './health.js'
 import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
 import type { FileAccess, PayloadRef } from './payload.js'
-import type { Port } from './port.js'
+import type { Port, ResolvedPort, TaskPort } from './port.js'
 
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
@@ -85,19 +85,23 @@ export interface ServiceSpec {
   readonly mode?: { readonly replicas: number }
   readonly placement?: Placement
   readonly restart?: RestartPolicy
-  readonly ports?: readonly Port[]
+  /** Each item is a port, or a short form of Compose such as '8080:80'. */
+  readonly ports?: readonly (Port | string | number)[]
 }
 
 /** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
 export interface ResolvedServiceSpec {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  readonly ports?: readonly ResolvedPort[]
   readonly task: {
     readonly driver: string
     readonly image?: string
     readonly container?: ContainerSettings
     readonly mounts?: readonly Mount[]
     readonly health?: HealthCheck
+    /** One for each port of the service, in the same order. */
+    readonly ports?: readonly TaskPort[]
     readonly command: readonly string[]
     readonly env: Readonly<Record<string, string>>
     readonly workingDir: string | undefined

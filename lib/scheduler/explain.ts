@@ -1,13 +1,16 @@
 /** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
 import { assert } from '../base/assert.js'
+import { formatClaim } from '../model/port.js'
 import type { Resources } from '../model/resources.js'
 import { type Filters, refusal } from './filters.js'
 import type { Group } from './groups.js'
-import type { NodeTable } from './node-table.js'
+import type { HeldPort, NodeTable } from './node-table.js'
 
 /** One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. */
 export type PlacementReason = { readonly nodes: number; readonly names: readonly string[] } & (
   | { readonly kind: 'down' | 'unknown' | 'drained' | 'paused' | 'degraded' | 'release' }
+  /** `port` reads like `8080/tcp`. `service` names the service whose task has the port. */
+  | { readonly kind: 'port'; readonly port: string; readonly service: string }
   | { readonly kind: 'driver'; readonly driver: string }
   | { readonly kind: 'constraint'; readonly constraint: string }
   /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
@@ -39,10 +42,11 @@ export function explain(table: NodeTable, filters: Filters, group: Group, placed
     const code = filters.refusalOf(row)
     assert(code !== refusal.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
-    const key = `${code} ${constraint}`
+    const held = code === refusal.port ? filters.heldPort(row) : undefined
+    const key = `${code} ${held?.service ?? constraint}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, constraint, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, constraint, held, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
@@ -66,13 +70,15 @@ export function explain(table: NodeTable, filters: Filters, group: Group, placed
 interface Tally {
   readonly code: number
   readonly constraint: string
+  readonly held: HeldPort | undefined
   nodes: number
   readonly names: string[]
   mostFree: number
 }
 
-function reasonOf({ code, constraint, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
+function reasonOf({ code, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
   const some = { nodes, names }
+  if (held !== undefined) return { kind: 'port', port: formatClaim(held), service: held.service, ...some }
   switch (code) {
     case refusal.unknown:
       return { kind: 'unknown', ...some }
@@ -124,6 +130,8 @@ export function describeReason(reason: PlacementReason): string {
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':
       return `constraint ${reason.constraint} not met by ${nodes}`
+    case 'port':
+      return `port ${reason.port} is taken on ${nodes} by a task of ${reason.service}`
     case 'cpu':
       return `${nodes} ${lack} CPU (need ${cpus(reason.need)}, most free ${cpus(reason.mostFree)})`
     case 'memory':

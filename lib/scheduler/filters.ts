@@ -1,6 +1,7 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
+import { claimsOfTask, type PortClaim } from '../model/port.js'
 import type { Group } from './groups.js'
-import { type NodeTable, status } from './node-table.js'
+import { type HeldPort, type NodeTable, status } from './node-table.js'
 
 /** Codes for why a node takes no more tasks of a group. `none` means that the node has room. */
 export const refusal = {
@@ -16,12 +17,14 @@ export const refusal = {
   memory: 9,
   maxPerNode: 10,
   release: 11,
+  port: 13,
 } as const
 
 /** The filters of one group. Masks are computed once, so checking a node takes constant time. */
 export class Filters {
   readonly #table: NodeTable
   readonly #group: Group
+  readonly #ports: readonly PortClaim[]
   readonly #drivers: Uint8Array
   readonly #constraints: Uint8Array
   readonly #releases: Uint8Array
@@ -29,6 +32,7 @@ export class Filters {
   constructor(table: NodeTable, group: Group) {
     this.#table = table
     this.#group = group
+    this.#ports = claimsOfTask(group.spec.task)
     this.#drivers = table.driverMask(group.spec.task.driver)
     this.#constraints = table.constraintMask(group.spec.placement.constraints)
     this.#releases = table.levelMask(group.spec.task)
@@ -49,6 +53,7 @@ export class Filters {
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
       if (maxPerNode > 0) most = Math.min(most, maxPerNode - ofService[row]!)
+      if (this.#ports.length > 0) most = Math.min(most, this.heldPort(row) === undefined ? 1 : 0)
       if (most <= 0) continue
       room[row] = most
       sum += most
@@ -68,7 +73,13 @@ export class Filters {
     if (reserve.cpuNanos > table.freeCpuNanos[row]!) return refusal.cpu
     if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return refusal.memory
     if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return refusal.maxPerNode
+    if (this.heldPort(row) !== undefined) return refusal.port
     return refusal.none
+  }
+
+  /** A port that the group needs and that a task on the node already has. */
+  heldPort(row: number): HeldPort | undefined {
+    return this.#table.heldPort(row, this.#ports)
   }
 
   /** Text of the first constraint a node does not meet. */

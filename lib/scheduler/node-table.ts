@@ -3,6 +3,7 @@
 import { type Attribute, attributeOf, meets, readConstraints } from '../model/constraints.js'
 import { softwareOf } from '../model/level.js'
 import type { Node } from '../model/node.js'
+import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { levelOfTask } from '../model/task-level.js'
@@ -11,6 +12,11 @@ import { countsForSpread, holdsResources } from './groups.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */
 export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
+
+/** A fixed port, and the name of the service whose task has it. */
+export interface HeldPort extends PortClaim {
+  readonly service: string
+}
 
 /** Row i of every column is `nodes[i]`; rows are in the order of node ids. Amounts are whole numbers, so sums are exact. */
 export class NodeTable {
@@ -31,6 +37,8 @@ export class NodeTable {
   /** Scratch of the kernel: how many of the group's tasks each node gets. */
   readonly given: Int32Array
 
+  /** The fixed ports of the tasks on each node, by row. */
+  readonly #ports = new Map<number, HeldPort[]>()
   readonly #rows = new Map<string, number>()
   readonly #constraintMasks = new Map<string, Uint8Array>()
   readonly #driverMasks = new Map<string, Uint8Array>()
@@ -83,7 +91,17 @@ export class NodeTable {
     this.ofService[row]! += count
   }
 
-  #take(row: number, { task: { reserve } }: ResolvedServiceSpec, count: number): void {
+  /** The first of these ports that a task on the node already has. */
+  heldPort(row: number, claims: readonly PortClaim[]): HeldPort | undefined {
+    return this.#ports.get(row)?.find((held) => claims.some((claim) => collide(claim, held)))
+  }
+
+  #take(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
+    const { reserve } = task
+    if (task.ports !== undefined && count > 0) {
+      const held = claimsOfTask(task).map((claim) => ({ ...claim, service: name }))
+      this.#ports.set(row, [...(this.#ports.get(row) ?? []), ...held])
+    }
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count
     this.freeMemoryBytes[row]! -= reserve.memoryBytes * count
   }

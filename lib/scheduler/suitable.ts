@@ -1,6 +1,7 @@
 /** Checks whether nodes can run a service's tasks, without planning a placement. Pure. */
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
+import { claimsOfTask, collide } from '../model/port.js'
 import { addResources, fits, noResources } from '../model/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { type Task, wasDisplaced } from '../model/task.js'
@@ -35,7 +36,7 @@ export function hasRoomInPlaceOf(view: View, service: Service, spec: ResolvedSer
 }
 
 function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
-  if (!couldRun(node, spec)) return false
+  if (!couldRun(node, spec) || hasPortTaken(view, node, spec, without)) return false
   const { maxPerNode } = spec.placement
   const { reserve } = spec.task
   if (maxPerNode === 0 && reserve.cpuNanos === 0 && reserve.memoryBytes === 0) return true
@@ -48,4 +49,15 @@ function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceS
   }
   const capacity = node.description?.resources ?? noResources
   return fits(addResources(held, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
+}
+
+function hasPortTaken(view: View, node: Node, spec: ResolvedServiceSpec, without: Task | undefined): boolean {
+  const needed = claimsOfTask(spec.task)
+  if (needed.length === 0) return false
+  for (const task of view.tasksOfNode(node.id)) {
+    if (task === without || !holdsResources(task)) continue
+    const held = claimsOfTask(view.spec(task.service, task.specVersion)?.task ?? {})
+    if (held.some((each) => needed.some((claim) => collide(claim, each)))) return true
+  }
+  return false
 }

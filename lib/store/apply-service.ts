@@ -7,6 +7,7 @@ import { type IdFinder, resolveServiceSpec } from '../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
 import { rank } from '../model/task.js'
 import type { Draft } from './draft.js'
+import { claimPorts } from './published-ports.js'
 import { unpackSpec } from './row-codec.js'
 import { specKey } from './rows.js'
 import type { View } from './view.js'
@@ -43,7 +44,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
 
 /** The leader has validated the spec (see `decide`). This function checks only what depends on the tables. */
 export function writeService(draft: Draft, { id, spec, resolved: packed, was: version, isNewSpec }: OpOf<'service.write'>): void {
-  const resolved = unpackSpec(packed, spec)
+  const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
   refuseMissing(draft, resolved)
   if (version === undefined) {
     addService(draft, id, spec, resolved)

@@ -21,6 +21,7 @@ export interface LiveFacts {
 }
 
 export function presentService(view: View, service: ServiceRecord): Service {
+  const ports = view.spec(service.id, service.specVersion)?.ports
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) if (!isNodeAway(view.node(id))) running += count
   return {
@@ -30,6 +31,7 @@ export function presentService(view: View, service: ServiceRecord): Service {
     createdAt: new Date(service.createdAtMs),
     updatedAt: new Date(service.updatedAtMs),
     spec: service.spec,
+    ...(ports && { ports }),
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
     desired: service.spec.mode?.replicas ?? 1,
