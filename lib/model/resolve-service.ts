@@ -6,6 +6,7 @@ import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.j
 import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
 import { portsSchema, resolvePorts } from './resolve-ports.js'
 import { cpuNanosOf } from './resources.js'
+import { refuseContradictoryRollout, rolloutSchemas } from './rollout-policy.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import {
   anything,
@@ -122,6 +123,7 @@ const specSchema = object({
       maxPerNode: optional(wholeNumber(0, replicasMax, 'tasks on one node, 0 for no bound')),
     }),
   ),
+  ...rolloutSchemas(replicasMax),
   restart: optional(
     object({
       when: optional(oneOf(['any', 'on-failure', 'none'])),
@@ -160,6 +162,7 @@ export function resolveServiceSpec(
   refuseLimitBelowReserve(resolved)
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
+  refuseContradictoryRollout(spec)
   return { spec, resolved }
 }
 

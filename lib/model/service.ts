@@ -6,6 +6,7 @@ import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
+import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
 
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
@@ -87,6 +88,9 @@ export interface ServiceSpec {
   readonly restart?: RestartPolicy
   /** Each item is a port, or a short form of Compose such as '8080:80'. */
   readonly ports?: readonly (Port | string | number)[]
+  readonly update?: UpdatePolicy
+  readonly rollback?: RollbackPolicy
+  readonly availability?: AvailabilityBudget
 }
 
 /** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
