@@ -44,17 +44,19 @@ export class AssignmentFeed {
     return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...this.#payloadUpdates(view), managers }
   }
 
-  /** What changed for the worker since the last message; undefined when nothing did. */
-  difference(view: View, managers: readonly ManagerAddress[]): Assignments | undefined {
+  /**
+   * What changed for the worker since the last message; undefined when nothing did.
+   * @param changed Ids of the node's tasks that were written or deleted since then. Default: all its tasks are compared.
+   */
+  difference(view: View, managers: readonly ManagerAddress[], changed = this.#allIds(view)): Assignments | undefined {
     assert(this.#sequence > 0, 'the full set is sent before any difference')
-    const current = new Set<string>()
     const set: AssignedTask[] = []
-    for (const task of view.tasksOfNode(this.#node)) {
-      const id = taskId(task)
-      current.add(id)
-      if (this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task))
+    const remove: string[] = []
+    for (const id of changed) {
+      const task = view.taskById(id)
+      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task))
+      if (task === undefined && this.#sent.has(id)) remove.push(id)
     }
-    const remove = [...this.#sent.keys()].filter((id) => !current.has(id))
     for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
     const updates = this.#payloadUpdates(view)
@@ -70,6 +72,10 @@ export class AssignmentFeed {
       ...updates,
       ...(newManagers && { managers: newManagers }),
     }
+  }
+
+  #allIds(view: View): ReadonlySet<string> {
+    return new Set([...Array.from(view.tasksOfNode(this.#node), taskId), ...this.#sent.keys()])
   }
 
   #tell(view: View, task: Task): AssignedTask {
@@ -122,9 +128,9 @@ function copied(piece: AssignedPayload): AssignedPayload {
 /** Ids of the secrets and configs used by this node's tasks, excluding tasks that have ended or are being stopped. */
 function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, ReadonlySet<string>>> {
   const needed = { secret: new Set<string>(), config: new Set<string>() }
-  for (const task of view.tasksOfNode(node)) {
-    if (isTerminal(task.observed) || isStopDesired(task)) continue
-    const spec = view.spec(task.service, task.specVersion)
+  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
+    if (meantToRun === 0) continue
+    const spec = view.spec(service, specVersion)
     for (const { id } of spec?.task.secrets ?? []) needed.secret.add(id)
     for (const { id } of spec?.task.configs ?? []) needed.config.add(id)
   }
@@ -133,10 +139,6 @@ function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, 
 
 function sizeOf(payloads: readonly AssignedPayload[]): number {
   return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
-}
-
-function isStopDesired({ desired }: Task): boolean {
-  return desired === 'shutdown' || desired === 'remove'
 }
 
 /** Workers have no network records, so a container's assignment carries the engine settings of its networks. */

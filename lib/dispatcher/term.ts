@@ -18,7 +18,7 @@ import { checkNodeDescription } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
 import type { Op, TaskObservation } from '../model/command.js'
 import { stoppedNodeMessage } from '../model/node.js'
-import { canAdvance, type TaskState } from '../model/task.js'
+import { canAdvance, type TaskState, taskId } from '../model/task.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import type { Change, Store } from '../store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
@@ -60,6 +60,8 @@ type NodeStatus = Extract<Op, { op: 'node.status' }>
 interface Stream {
   readonly session: string
   woken: Deferred<void>
+  /** Ids of the node's tasks that changed since the last message. */
+  readonly changed: Set<string>
 }
 
 /** The deadline of the dispatcher's proposals. A proposal that misses it counts as failed and is retried. */
@@ -195,7 +197,7 @@ export class Term {
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
     const feed = new AssignmentFeed(node, this.#world.openSecret)
-    const stream: Stream = { session, woken: deferred() }
+    const stream: Stream = { session, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
     const onAbort = (): void => stream.woken.resolve()
@@ -204,7 +206,8 @@ export class Term {
       yield feed.complete(this.#world.store.view(), this.#world.managers())
       while (!signal.aborted && this.#streams.get(node) === stream) {
         this.#refuseWithoutSession(node, session)
-        const message = feed.difference(this.#world.store.view(), this.#world.managers())
+        const message = feed.difference(this.#world.store.view(), this.#world.managers(), stream.changed)
+        stream.changed.clear()
         if (message !== undefined) yield message
         else await stream.woken.promise
         stream.woken = deferred()
@@ -288,8 +291,10 @@ export class Term {
     const touched = new Set<string>()
     for (const change of changes) {
       if (change.kind === 'task') {
-        const { node } = change.type === 'set' ? change.object : change.was
-        if (node !== undefined) touched.add(node)
+        const task = change.type === 'set' ? change.object : change.was
+        if (task.node === undefined) continue
+        touched.add(task.node)
+        this.#streams.get(task.node)?.changed.add(taskId(task))
       }
       if (change.kind !== 'node') continue
       this.#nodeChanged(change)

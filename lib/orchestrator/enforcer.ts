@@ -19,7 +19,7 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
   const specOf = specReader(view)
   for (const node of [...view.nodes()]) {
     if (node.state !== 'ready' || node.availability !== 'active') continue
-    const out = displaced(view, node, specOf)
+    const out = isInOrder(view, node, specOf) ? [] : displaced(view, node, specOf)
     // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
     const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
     const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)
@@ -28,6 +28,19 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
     if (stopped.length > 0) ops.push({ op: 'tasks.desire', tasks: stopped, desired: 'shutdown' })
     yield { ops, wakeAtMs: undefined }
   }
+}
+
+/** True if no task has to leave the node. This is the usual case, and counts suffice to establish it. */
+function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
+  let cpuNanos = 0
+  let memoryBytes = 0
+  for (const share of view.sharesOfNode(node.id)) {
+    if (share.meantToRun > 0 && !maySuit(view, node, share, specOf)) return false
+    const reserve = specOf(share)?.task.reserve ?? noResources
+    cpuNanos += reserve.cpuNanos * share.meantToRun
+    memoryBytes += reserve.memoryBytes * share.meantToRun
+  }
+  return node.description === undefined || fits({ cpuNanos, memoryBytes }, node.description.resources)
 }
 
 function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] {

@@ -47,7 +47,7 @@ export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
 }
 
 /** True if the node meets the constraints of the task's own spec or the current spec. The task is then not evicted. */
-export function maySuit(view: View, node: Node, task: Task, specOf: SpecReader): boolean {
+export function maySuit(view: View, node: Node, task: Pick<Task, 'service' | 'specVersion'>, specOf: SpecReader): boolean {
   const constraints = specOf(task)?.placement.constraints ?? []
   if (constraints.length === 0 || meetsConstraints(node, constraints)) return true
   const service = view.service(task.service)

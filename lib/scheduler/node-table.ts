@@ -5,10 +5,9 @@ import { softwareOf } from '../model/level.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
-import type { Task } from '../model/task.js'
 import { levelOfTask } from '../model/task-level.js'
+import type { Share } from '../store/census.js'
 import type { View } from '../store/view.js'
-import { countsForSpread, holdsResources } from './groups.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */
 export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
@@ -71,12 +70,12 @@ export class NodeTable {
     return this.#rows.get(node)
   }
 
-  /** Takes a task that is on a node into account. */
-  count(task: Task, spec: ResolvedServiceSpec | undefined): void {
-    const row = task.node === undefined ? undefined : this.row(task.node)
-    if (row === undefined || !holdsResources(task)) return
-    if (spec !== undefined) this.#take(row, spec, 1)
-    if (countsForSpread(task) && !this.isDown(row)) this.total[row]! += 1
+  /** Takes tasks that are on a node into account. A stopping task holds its reservation, but does not count for spreading. */
+  count({ node, holding, meantToRun }: Share, spec: ResolvedServiceSpec | undefined): void {
+    const row = this.row(node)
+    if (row === undefined) return
+    if (spec !== undefined) this.#take(row, spec, holding)
+    if (!this.isDown(row)) this.total[row]! += meantToRun
   }
 
   /** Tasks on a node that is down do not count for spreading. They are replaced even though the node may return. */

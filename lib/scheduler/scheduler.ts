@@ -5,11 +5,11 @@
 import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
 import type { Service } from '../model/service.js'
-import type { Task } from '../model/task.js'
+import { type Census, sharesOf } from '../store/census.js'
 import type { View } from '../store/view.js'
 import { explain, type PlacementReport } from './explain.js'
 import { Filters } from './filters.js'
-import { awaitsPlacement, countsForSpread, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
+import { awaitsPlacement, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
 import { NodeTable } from './node-table.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
@@ -56,11 +56,14 @@ const nothing: PlacementStep = { ops: [], report: undefined }
 export function* placementSteps(view: View, nowMs: number): Generator<PlacementStep, void> {
   const waiting = new GroupCollector(view)
   let rows = 0
-  for (const task of view.tasks()) {
-    if (awaitsPlacement(task)) waiting.add(task)
-    if (++rows > rowsPerStep) {
-      rows = 0
-      yield nothing
+  for (const { id } of [...view.services()]) {
+    const { pendingCount, unsteady } = view.census(id)
+    for (const slot of pendingCount === 0 ? [] : unsteady) {
+      for (const task of view.tasksOfSlot(id, slot)) if (awaitsPlacement(task)) waiting.add(task)
+      if (++rows > rowsPerStep) {
+        rows = 0
+        yield nothing
+      }
     }
   }
   const groups = waiting.groups()
@@ -70,8 +73,8 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   const specOf = specReader(view)
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
-    for (const task of view.tasksOfNode(id)) {
-      table.count(task, specOf(task))
+    for (const share of view.sharesOfNode(id)) {
+      table.count(share, specOf(share))
       rows++
     }
     if (++rows > rowsPerStep) {
@@ -100,7 +103,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (group.service !== service) {
       if (service !== undefined && index <= first.length) counts.set(service, table.ofService.slice())
       const counted = counts.get(group.service)
-      if (counted === undefined) countService(table, view.tasksOfService(group.service))
+      if (counted === undefined) countService(table, view.census(group.service))
       else table.ofService.set(counted)
     }
     service = group.service
@@ -114,8 +117,8 @@ export function obstacleFor(view: View, { id, specVersion }: Service, nowMs = 0)
   if (spec === undefined) return undefined
   const table = new NodeTable(view)
   const specOf = specReader(view)
-  for (const node of table.nodes) for (const task of view.tasksOfNode(node.id)) table.count(task, specOf(task))
-  countService(table, view.tasksOfService(id))
+  for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
+  countService(table, view.census(id))
   const group: Group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
   const filters = new Filters(table, group)
   return filters.fillRoom() > 0 ? undefined : explain(table, filters, group, 0, nowMs)
@@ -125,11 +128,11 @@ function partOf(groups: readonly Group[], has: (handle: number) => boolean): rea
   return groups.map((group) => ({ ...group, tasks: group.tasks.filter(has) })).filter(({ tasks }) => tasks.length > 0)
 }
 
-function countService(table: NodeTable, tasks: Iterable<Task>): void {
+function countService(table: NodeTable, census: Census): void {
   table.ofService.fill(0)
-  for (const task of tasks) {
-    const row = task.node !== undefined && countsForSpread(task) ? table.row(task.node) : undefined
-    if (row !== undefined && !table.isDown(row)) table.ofService[row]! += 1
+  for (const { node, meantToRun } of sharesOf(census)) {
+    const row = table.row(node)
+    if (row !== undefined && !table.isDown(row)) table.ofService[row]! += meantToRun
   }
 }
 
@@ -137,7 +140,7 @@ function place(table: NodeTable, group: Group, view: View, nowMs: number): Place
   const filters = new Filters(table, group)
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
-    fillPenalty(table, group, view.tasksOfService(group.service), nowMs)
+    fillPenalty(table, group, view.census(group.service).failures, nowMs)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     spread(table, preferences, placeable)
   }

@@ -9,6 +9,7 @@ import type { PayloadHead, PayloadKind } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import type { Census, Share } from './census.js'
 import { NamedTable } from './named-table.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, slotKey, specKey, splitKey } from './rows.js'
 import { SortedTable } from './sorted-table.js'
@@ -99,6 +100,12 @@ export class Tables implements View {
   }
   tasksOfNode(node: string): Iterable<Task> {
     return this.#tasks.ofNode(node)
+  }
+  census(service: string): Census {
+    return this.#tasks.census(service)
+  }
+  sharesOfNode(node: string): Iterable<Share> {
+    return this.#tasks.sharesOfNode(node)
   }
   taskCount(): number {
     return this.#tasks.size

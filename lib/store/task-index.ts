@@ -1,5 +1,6 @@
 /** Indexes tasks by handle, by (service, slot, generation) and by node. Pure. */
 import { parseTaskId, type Task } from '../model/task.js'
+import { type Census, CensusTaker, type Share } from './census.js'
 import { SortedTable } from './sorted-table.js'
 
 interface Slot {
@@ -16,6 +17,7 @@ interface Places {
   tasks: number
   /** Per node, the number of tasks whose observed and desired states are both `running`. */
   readonly running: Map<string, number>
+  readonly census: CensusTaker
 }
 
 /** The last generation of each slot of one service. */
@@ -31,6 +33,7 @@ export class TaskIndex {
   readonly #byHandle = new Map<number, Task>()
   readonly #byService = new SortedTable<Places>()
   readonly #byNode = new Map<string, NodeTasks>()
+  readonly #shares = new Map<string, Set<Share>>()
 
   get size(): number {
     return this.#byHandle.size
@@ -48,9 +51,11 @@ export class TaskIndex {
 
   set(task: Task): void {
     const was = this.#byHandle.get(task.handle)
+    if (was === task) return
     this.#byHandle.set(task.handle, task)
     const places = this.#places(task.service)
     const { tasks } = this.#slot(places, task.slot)
+    places.census.before(tasks)
     if (was === undefined) {
       const after = tasks.findIndex((other) => other.generation > task.generation)
       tasks.splice(after === -1 ? tasks.length : after, 0, task)
@@ -58,6 +63,7 @@ export class TaskIndex {
     } else {
       tasks[tasks.indexOf(was)] = task
     }
+    places.census.after(task.slot, tasks, was, task)
     countRunning(places, was, -1)
     countRunning(places, task, 1)
     if (was?.node !== task.node) {
@@ -72,7 +78,9 @@ export class TaskIndex {
     this.#byHandle.delete(handle)
     const places = this.#places(task.service)
     const { tasks } = this.#slot(places, task.slot)
+    places.census.before(tasks)
     tasks.splice(tasks.indexOf(task), 1)
+    places.census.after(task.slot, tasks, task, undefined)
     places.tasks--
     countRunning(places, task, -1)
     this.#leaveNode(task)
@@ -129,8 +137,16 @@ export class TaskIndex {
     return this.#byService.get(service)?.running ?? none
   }
 
-  *ofSlot(service: string, slot: number): Generator<Task> {
-    yield* this.#byService.get(service)?.slots[slot - 1]?.tasks ?? []
+  census(service: string): Census {
+    return this.#byService.get(service)?.census ?? noTasks
+  }
+
+  sharesOfNode(node: string): Iterable<Share> {
+    return this.#shares.get(node) ?? []
+  }
+
+  ofSlot(service: string, slot: number): Iterable<Task> {
+    return this.#byService.get(service)?.slots[slot - 1]?.tasks ?? []
   }
 
   *ofNode(node: string): Generator<Task> {
@@ -147,7 +163,7 @@ export class TaskIndex {
   #places(service: string): Places {
     const known = this.#byService.get(service)
     if (known !== undefined) return known
-    const places: Places = { slots: [], used: 0, tasks: 0, running: new Map() }
+    const places: Places = { slots: [], used: 0, tasks: 0, running: new Map(), census: new CensusTaker(this.#shares) }
     this.#byService.set(service, places)
     return places
   }
@@ -189,6 +205,7 @@ export class TaskIndex {
   }
 }
 
+const noTasks: Census = new CensusTaker(new Map())
 const none: ReadonlyMap<string, number> = new Map()
 
 function countRunning({ running }: Places, task: Task | undefined, by: 1 | -1): void {

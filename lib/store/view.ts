@@ -6,6 +6,7 @@ import type { Node } from '../model/node.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import type { Census, Share } from './census.js'
 
 /** A replicated key with its value. */
 export interface KeyValue {
@@ -45,6 +46,10 @@ export interface View {
   tasksOfSlot(service: string, slot: number): Iterable<Task>
   tasksOfNode(node: string): Iterable<Task>
   taskCount(): number
+  /** Live counts over a service's tasks. */
+  census(service: string): Census
+  /** Live counts of the node's unfinished tasks, in no fixed order. */
+  sharesOfNode(node: string): Iterable<Share>
   secret(id: string): Secret | undefined
   secretByName(name: string): Secret | undefined
   secrets(): Iterable<Secret>
