@@ -52,6 +52,7 @@ export class RecordSealer {
   #sealed = 0
   /** LRU cache of keys by salt, most recently used last. */
   readonly #keys = new Map<string, KeyObject>()
+  #last: { readonly name: string; readonly key: KeyObject } | undefined
 
   /** @param salt 16 unique bytes. Two sealers with the same salt would repeat nonces. */
   constructor(purpose: RecordPurpose, sealing: RecordSealing, salt: Uint8Array = randomBytes(saltBytes)) {
@@ -83,15 +84,19 @@ export class RecordSealer {
     try {
       const decipher = createDecipheriv(algorithm, key, nonceOf(whole), { authTagLength: tagBytes }).setAAD(place)
       decipher.setAuthTag(whole.subarray(whole.length - tagBytes))
-      return Buffer.concat([decipher.update(whole.subarray(headBytes, whole.length - tagBytes)), decipher.final()])
+      const plain = decipher.update(whole.subarray(headBytes, whole.length - tagBytes))
+      decipher.final() // checks the tag; GCM holds no bytes back
+      return plain
     } catch (cause) {
       throw corrupt(what, 'it is damaged, or was sealed with another data key than that in keys.json', cause)
     }
   }
 
-  #keyFor(salt: Uint8Array): KeyObject {
-    const name = Buffer.from(salt).toString('latin1')
+  #keyFor(salt: Buffer): KeyObject {
+    const name = salt.toString('latin1')
+    if (name === this.#last?.name) return this.#last.key
     const key = this.#keys.get(name) ?? deriveKey(this.#sealing, this.#purpose, salt)
+    this.#last = { name, key }
     this.#keys.delete(name)
     this.#keys.set(name, key)
     const [oldest] = this.#keys.keys()
@@ -108,7 +113,7 @@ function writeCounter(head: Buffer, count: number): void {
 }
 
 function nonceOf(head: Buffer): Uint8Array {
-  const nonce = Buffer.alloc(nonceBytes)
+  const nonce = Buffer.allocUnsafe(nonceBytes).fill(0)
   head.copy(nonce, nonceBytes - counterBytes, 1 + saltBytes, headBytes)
   return nonce
 }

@@ -30,8 +30,8 @@ export function packRow({ kind, key, record: value }: Row): unknown {
 export function unpackRow(value: unknown, path: string): Row {
   if (!Array.isArray(value) || value.length !== 3) throw badMessage(path, 'a row of three parts', value)
   const parts: readonly unknown[] = value
-  const ref = unpackRef(parts[0], parts[1], path)
-  return { ...ref, record: forms[ref.kind].unpack(parts[2], `${path}.${ref.kind}.${ref.key}`) } as Row
+  const { kind, key } = unpackRef(parts[0], parts[1], path)
+  return { kind, key, record: forms[kind].unpack(parts[2], `${path}.${kind}.${key}`) } as Row
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */

@@ -21,9 +21,15 @@ export class SortedTable<T> {
   }
 
   set(key: string, item: T): void {
+<<<<<<< HEAD
     const isNew = !this.#items.has(key)
     this.#items.set(key, item)
     // A key greater than all others goes into the last chunk.
+=======
+    const sizeBefore = this.#items.size
+    const isNew = this.#items.set(key, item).size > sizeBefore
+    // A key behind all others goes into the last chunk.
+>>>>>>> 409ac3b (Make a start with many keys cheaper)
     const at = Math.min(chunkOf(this.#chunks, key), this.#chunks.length - 1)
     if (at === -1) {
       this.#replace(0, 0, { keys: [key], items: [item], age: this.#age })
@@ -142,6 +148,7 @@ function firstFrom(keys: readonly string[], key: string): number {
 
 /** Binary search for the first index below `count` where the monotonic predicate holds. Returns `count` if it never holds. */
 function firstWhere(count: number, holds: (at: number) => boolean): number {
+  if (count === 0 || !holds(count - 1)) return count // a snapshot brings its keys in order
   let low = 0
   let high = count
   while (low < high) {

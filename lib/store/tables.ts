@@ -209,8 +209,8 @@ export class Tables implements View {
   }
 
   write(row: Row): void {
-    // Tasks are flat and numerous, so use the cheaper shallow freeze.
-    if (row.kind === 'task') Object.freeze(row.record)
+    // Tasks and keys hold no nested objects, and there may be very many of them.
+    if (row.kind === 'task' || row.kind === 'kv') Object.freeze(row.record)
     else deepFreeze(row.record)
     switch (row.kind) {
       case 'counters':

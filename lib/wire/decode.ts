@@ -119,7 +119,10 @@ export function tagged<Key extends string, Variants extends Readonly<Record<stri
   return (value, path) => {
     const name = tag(plainObject(value, path)[key], `${path}.${key}`)
     const variant = variants[name] as Reader<object>
-    return { ...variant(value, path), [key]: name } as never
+    // A spread with a further key would give every result a hidden class of its own on Node 20, which slows down all readers.
+    const result: Record<string, unknown> = Object.assign({}, variant(value, path))
+    result[key] = name
+    return result as never
   }
 }
 
