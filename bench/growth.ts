@@ -27,8 +27,8 @@ import { atMost, machine, print, type Row, readArguments, toTell } from './repor
 import { measureTurns } from './turns.js'
 
 const keys = 250_000
-/** Keys written after the newest snapshot: a fifth of the total, which the snapshot rule for large states allows. */
-const behindSnapshot = 50_000
+/** Keys written after the newest snapshot: a tenth of the total, a little more than the snapshot rule allows. */
+const behindSnapshot = 25_000
 const valueBytes = 300
 const perWrite = 5_000
 

@@ -24,7 +24,7 @@ export interface RaftRunnerOptions {
   readonly electionTicks?: number
   /**
    * Maximum entries applied between snapshots. Default 10,000. Each interval is drawn from 75% to 100% of this value, so that
-   * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by a quarter of the state's size or
+   * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by an eighth of the state's size or
    * by `snapshotEveryBytes`. While a snapshot is being sent, new ones are postponed as long as memory allows.
    */
   readonly snapshotEveryEntries?: number

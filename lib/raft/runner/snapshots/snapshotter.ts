@@ -14,7 +14,7 @@ const debug = createDebug('skein:raft')
 const trailingBytesMax = 16 * 1024 * 1024
 /** The higher limit during a transfer. Without the entries after its snapshot, the receiver would need new snapshots forever. */
 const awaitedBytesMax = 256 * 1024 * 1024
-/** A state above this size is snapshotted again only after the log has grown by a quarter of the state's size. */
+/** A state above this size is snapshotted again only after the log has grown by an eighth of the state's size. */
 const smallStateBytes = 1024 * 1024
 /** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
 const shortestWait = 0.75
@@ -167,7 +167,7 @@ export class Snapshotter {
   /** Thesis §5.1.3: the snapshot interval grows with the size of the state. */
   #weigh(sizeBytes: number): void {
     const { everyBytes, applier } = this.#parts
-    this.#worthBytes = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 4, everyBytes)
+    this.#worthBytes = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 8, everyBytes)
   }
 
   #scheduleAfter(index: number): void {
