@@ -281,7 +281,8 @@ export class Rpc {
     if (signal?.aborted) throw abortedCall(method, signal)
     const refusal = this.#world.refuseToAsk(method)
     if (refusal !== undefined) throw refusal
-    if (this.#outgoing.size >= callsMaxOf(this.#world.link.identity.role, method)) throw tooMany('awaiting an answer')
+    if (this.#outgoing.size >= callsMaxOf(this.#world.link.identity.role, method))
+      throw tooMany(this.#outgoing.size, 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
@@ -382,7 +383,8 @@ export class Rpc {
   }
 
   #refusal(method: string, sizeBytes: number): SkeinError | undefined {
-    if (this.#incoming.size >= callsMaxOf(this.#world.link.identity.role, method)) return tooMany('under way')
+    if (this.#incoming.size >= callsMaxOf(this.#world.link.identity.role, method))
+      return tooMany(this.#incoming.size, 'under way')
     if (this.#incomingBytes + sizeBytes > callsMaxBytes) return tooMuch()
     return this.#world.authorize(method)
   }
@@ -517,8 +519,8 @@ function tooMuch(): SkeinError {
   })
 }
 
-function tooMany(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', `${callsMax} calls on one link are ${words}`, { limit: 'calls' })
+function tooMany(calls: number, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', `${calls} calls on one link are ${words}`, { limit: 'calls' })
 }
 
 function wrongMode(method: string, words: string): SkeinError {
