@@ -21,15 +21,9 @@ export class SortedTable<T> {
   }
 
   set(key: string, item: T): void {
-<<<<<<< HEAD
-    const isNew = !this.#items.has(key)
-    this.#items.set(key, item)
-    // A key greater than all others goes into the last chunk.
-=======
     const sizeBefore = this.#items.size
     const isNew = this.#items.set(key, item).size > sizeBefore
-    // A key behind all others goes into the last chunk.
->>>>>>> 409ac3b (Make a start with many keys cheaper)
+    // A key greater than all others goes into the last chunk.
     const at = Math.min(chunkOf(this.#chunks, key), this.#chunks.length - 1)
     if (at === -1) {
       this.#replace(0, 0, { keys: [key], items: [item], age: this.#age })
