@@ -2,7 +2,11 @@
 
 import { parseConstraints, parseSpread } from './constraints.js'
 import { checkContainerTask, containerSchema, fileAccessEntries, imageSchema, pidsSchema } from './container-schema.js'
+import { checkHealth, healthSchema } from './health-schema.js'
+import { replicasMax } from './mode.js'
+import { checkMode, jobRestart, modeSchema, resolveMode } from './mode-schema.js'
 import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.js'
+import { checkOrder, orderEntries } from './order-schema.js'
 import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
 import { portsSchema, resolvePorts } from './resolve-ports.js'
 import { cpuNanosOf } from './resources.js'
@@ -24,8 +28,8 @@ import {
   wholeNumber,
 } from './validate.js'
 
-/** Most replicas, and highest slot number, of one service. */
-export const replicasMax = 100_000
+export { replicasMax }
+
 /** Bounded because the store may have to keep this many ended tasks per slot to count the attempts. */
 const attemptsMaxMax = 1000
 const memoryLimitMinBytes = 4 * 1024 * 1024
@@ -77,6 +81,7 @@ const taskSchema = object({
   container: optional(containerSchema),
   command: optional(listOf(text(noNul, 'text without NUL'), 1024, 'command words')),
   env: optional(textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')),
+  health: optional(healthSchema),
   workingDir: optional(text(/^(?:\/|[A-Za-z]:[\\/])[^\0]*$/, 'an absolute path')),
   stopSignal: optional(text(signalForm, 'a signal name such as SIGTERM or SIGINT')),
   stopGraceMs: optional(wholeNumber(0, dayMs, 'milliseconds')),
@@ -115,7 +120,8 @@ const specSchema = object({
   labels: optional(labelsSchema),
   ports: optional(portsSchema),
   task: taskSchema,
-  mode: optional(object({ replicas: wholeNumber(0, replicasMax, 'tasks to keep running') })),
+  mode: optional(modeSchema),
+  ...orderEntries,
   placement: optional(
     object({
       constraints: optional(listOf(text(constraintForm, constraintWords), 64, 'constraints')),
@@ -160,6 +166,7 @@ export function resolveServiceSpec(
   const resolved = resolvePorts(fillDefaults(spec, idOf), spec.ports)
   refuseWithoutCommand(resolved)
   refuseLimitBelowReserve(resolved)
+  checkHealth(spec, resolved.task.ports ?? [])
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
   refuseContradictoryRollout(spec)
@@ -172,6 +179,8 @@ function checkSpec(value: unknown): ServiceSpec {
   check(specSchema, plain, '')
   // Checked key by key above; the cast only drops valibot's "or undefined", which plainData has removed.
   const spec = plain as ServiceSpec
+  checkMode(spec)
+  checkOrder(spec)
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
   return spec
@@ -207,6 +216,7 @@ function fillDefaults(
       ...(task.container && { container: task.container }),
       command: task.command ?? [],
       env: task.env ?? {},
+      ...(task.health && { health: task.health }),
       workingDir: task.workingDir,
       stopSignal: task.stopSignal ?? 'SIGTERM',
       stopGraceMs: task.stopGraceMs ?? 10_000,
@@ -222,7 +232,7 @@ function fillDefaults(
       configs: payloadRefs('config', configs, idOf),
       networks: networkRefs(task.networks ?? [], idOf),
     },
-    mode: { replicas: mode?.replicas ?? 1 },
+    mode: resolveMode(mode),
     placement: {
       constraints: placement.constraints ?? [],
       spread: placement.spread ?? [],
@@ -233,6 +243,7 @@ function fillDefaults(
       delayMs: restart.delayMs ?? 5_000,
       attemptsMax: restart.attemptsMax ?? 0,
       windowMs: restart.windowMs ?? 0,
+      ...(mode?.job && jobRestart(restart)),
     },
   }
 }

@@ -2,8 +2,10 @@
 
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
+import type { ResolvedMode, ServiceMode } from './mode.js'
 import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
+import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
@@ -83,7 +85,11 @@ export interface ServiceSpec {
   readonly name: string
   readonly labels?: Readonly<Record<string, string>>
   readonly task: TaskTemplate
-  readonly mode?: { readonly replicas: number }
+  /** Default: one replica. A service cannot change from one kind of mode to another. */
+  readonly mode?: ServiceMode
+  /** Services that must be ready before the tasks of a new version start. At most 64. */
+  readonly dependsOn?: readonly (string | Dependency)[]
+  readonly preDeploy?: PreDeploy
   readonly placement?: Placement
   readonly restart?: RestartPolicy
   /** Each item is a port, or a short form of Compose such as '8080:80'. */
@@ -120,7 +126,7 @@ export interface ResolvedServiceSpec {
     /** At least one. */
     readonly networks: readonly NetworkRef[]
   }
-  readonly mode: { readonly replicas: number }
+  readonly mode: ResolvedMode
   readonly placement: { readonly constraints: readonly string[]; readonly spread: readonly string[]; readonly maxPerNode: number }
   readonly restart: {
     readonly when: 'any' | 'on-failure' | 'none'

@@ -1,0 +1,75 @@
+/** Validates the mode of a service and fills in its defaults. */
+import { cronFault, defaultTimezone, timezoneFault } from './cron.js'
+import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
+import type { RestartPolicy, ServiceSpec } from './service.js'
+import { invalid, object, oneOf, optional, text, textOr, wholeNumber } from './validate.js'
+
+/** Without a limit, a job that cannot succeed would never end, and would block its own schedule. */
+const jobRestartsDefault = 3
+
+export const modeSchema = textOr(
+  text(/^global$/, '"global", { replicas } or { job }'),
+  object({
+    replicas: optional(wholeNumber(0, replicasMax, 'tasks to keep running')),
+    job: optional(
+      textOr(
+        text(/^global$/, '"global" or { completions, parallel }'),
+        object({
+          completions: optional(wholeNumber(1, replicasMax, 'tasks that must succeed')),
+          parallel: optional(wholeNumber(1, replicasMax, 'tasks that run at once')),
+        }),
+      ),
+    ),
+    schedule: optional(
+      object({
+        cron: text(/\S/, 'a cron expression like "30 3 * * *"'),
+        timezone: optional(text(/\S/, 'a time zone like "Europe/Berlin"')),
+        overlap: optional(oneOf(['skip', 'replace'])),
+      }),
+    ),
+  }),
+)
+
+/** Refuses keys of a mode that contradict each other, and schedules that cannot be read. */
+export function checkMode({ mode }: ServiceSpec): void {
+  if (typeof mode !== 'object') return
+  if ('schedule' in mode && !('job' in mode)) {
+    throw invalid('mode.schedule', 'only a job has a schedule; write mode: { job: { completions: 1 }, schedule }', undefined)
+  }
+  const hasReplicas = Object.hasOwn(mode, 'replicas')
+  if (!hasReplicas && mode.job === undefined) throw invalid('mode.replicas', 'is missing; add it, or mode.job', undefined)
+  if (hasReplicas && mode.job !== undefined) {
+    throw invalid('mode.replicas', 'a job has no replicas; use mode.job.completions and mode.job.parallel', mode.replicas)
+  }
+  if (mode.schedule === undefined) return
+  const { cron, timezone = defaultTimezone } = mode.schedule
+  const inCron = cronFault(cron)
+  if (inCron !== undefined) throw invalid('mode.schedule.cron', inCron, cron)
+  const inTimezone = timezoneFault(timezone)
+  if (inTimezone !== undefined) throw invalid('mode.schedule.timezone', inTimezone, timezone)
+}
+
+/** A slot means something different in each mode, so a service keeps its mode, as in Swarm. */
+export function refuseModeChange(was: ServiceSpec, spec: ServiceSpec): void {
+  const [from, to] = [modeName(was.mode), modeName(spec.mode)]
+  if (from === to) return
+  throw invalid('mode', `${was.name} is a ${from} service and cannot become ${to}; remove it and create it again`, to)
+}
+
+export function resolveMode(mode: ServiceMode = { replicas: 1 }): ResolvedMode {
+  if (typeof mode === 'string') return { replicas: 0, isGlobal: true }
+  if (mode.job === undefined) return { replicas: mode.replicas }
+  const schedule = mode.schedule && { schedule: { timezone: defaultTimezone, overlap: 'skip' as const, ...mode.schedule } }
+  if (mode.job === 'global') return { replicas: 0, isGlobal: true, job: { parallel: replicasMax }, ...schedule }
+  const { parallel = 1, completions = parallel } = mode.job
+  return { replicas: completions, job: { parallel }, ...schedule }
+}
+
+/** The parts of the restart policy that differ for a job. A task that succeeded never runs again, even with `any`. */
+export function jobRestart({
+  when,
+  attemptsMax,
+  windowMs,
+}: RestartPolicy): Required<Pick<RestartPolicy, 'when' | 'attemptsMax'>> {
+  return { when: when === 'none' ? when : 'on-failure', attemptsMax: attemptsMax ?? (windowMs ? 0 : jobRestartsDefault) }
+}

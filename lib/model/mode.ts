@@ -1,0 +1,45 @@
+/** How many tasks a service has, and whether they keep running or run to completion. */
+
+/** Every form has `replicas`, so that `spec.mode?.replicas` compiles without narrowing. */
+export type ServiceMode =
+  | { readonly replicas: number; readonly job?: never; readonly schedule?: never }
+  /** One task on every node that meets the constraints. */
+  | ('global' & { readonly replicas?: never; readonly job?: never; readonly schedule?: never })
+  /** Tasks that run until they succeed: a number of them, or one on every node. */
+  | { readonly job: JobSize | 'global'; readonly schedule?: Schedule; readonly replicas?: never }
+
+export interface JobSize {
+  /** Tasks that must succeed. Default: `parallel`. */
+  readonly completions?: number
+  /** Tasks that may run at once. Default 1. */
+  readonly parallel?: number
+}
+
+export interface Schedule {
+  /** Five fields, six with seconds first, or a name such as `@daily`. */
+  readonly cron: string
+  /** An IANA name. Default 'UTC'. */
+  readonly timezone?: string
+  /** What happens when a run is due before the last run has ended. Default 'skip'. */
+  readonly overlap?: 'skip' | 'replace'
+}
+
+export interface ResolvedMode {
+  /** The number of slots: replicas, or a job's completions. 0 with `isGlobal`, where the nodes decide. */
+  readonly replicas: number
+  readonly isGlobal?: true
+  readonly job?: { readonly parallel: number }
+  readonly schedule?: Required<Schedule>
+}
+
+export type ModeName = 'replicated' | 'global' | 'replicated-job' | 'global-job'
+
+/** Most replicas, and highest slot number, of one service. */
+export const replicasMax = 100_000
+
+/** Swarm's name for a mode. */
+export function modeName(mode: ServiceMode | undefined): ModeName {
+  if (typeof mode === 'string') return 'global'
+  if (mode?.job === undefined) return 'replicated'
+  return mode.job === 'global' ? 'global-job' : 'replicated-job'
+}

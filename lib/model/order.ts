@@ -1,0 +1,49 @@
+/** What must happen before the tasks of a new version start. */
+
+export const dependencyConditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const
+
+export interface Dependency {
+  /** The other service's name. */
+  readonly service: string
+  /** As in Compose. Default 'service_started'. */
+  readonly condition?: (typeof dependencyConditions)[number]
+  /** With false, a dependency that is missing or has failed is ignored. Default true. */
+  readonly required?: boolean
+}
+
+/** A command that runs once with the new version's image, environment, secrets and networks, before its first replica. */
+export interface PreDeploy {
+  readonly command: readonly string[]
+  /** Added to the service's environment. */
+  readonly env?: Readonly<Record<string, string>>
+  /** Milliseconds that the command may run. Default 300,000. */
+  readonly timeoutMs?: number
+}
+
+export function resolveDependency(given: string | Dependency): Required<Dependency> {
+  const {
+    service,
+    condition = 'service_started',
+    required = true,
+  }: Dependency = typeof given === 'string' ? { service: given } : given
+  return { service, condition, required }
+}
+
+/** The names on a cycle from `start` back to `start`, or undefined if there is none. */
+export function dependencyCycle(
+  start: string,
+  dependenciesOf: (name: string) => readonly (string | Dependency)[] | undefined,
+): readonly string[] | undefined {
+  // A breadth-first search: iterating a map also visits the entries that are added meanwhile.
+  const reachedFrom = new Map<string, string | undefined>([[start, undefined]])
+  for (const name of reachedFrom.keys()) {
+    for (const { service } of (dependenciesOf(name) ?? []).map(resolveDependency)) {
+      if (!reachedFrom.has(service)) reachedFrom.set(service, name)
+      if (service !== start) continue
+      const cycle = [start]
+      for (let at: string | undefined = name; at !== undefined; at = reachedFrom.get(at)) cycle.push(at)
+      return cycle.reverse()
+    }
+  }
+  return undefined
+}
