@@ -52,6 +52,8 @@ export type {
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export {
   type Assigned,
+  type DockerDriverOptions,
+  dockerDriver,
   inlineDriver,
   type LogOptions,
   processDriver,

@@ -7,6 +7,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'SkeinError',
     'connect',
     'createPeer',
+    'dockerDriver',
     'inlineDriver',
     'isSkeinError',
     'makeFoundingToken',
@@ -14,7 +15,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'restoreBackup',
     'writeBackup',
   ],
-  '../lib/drivers/index.js': ['DriverRegistry', 'inlineDriver', 'processDriver'],
+  '../lib/drivers/index.js': ['DriverRegistry', 'dockerDriver', 'inlineDriver', 'processDriver'],
   '../lib/compose/index.js': [
     'configPlan',
     'deployPlan',

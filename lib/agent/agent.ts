@@ -35,6 +35,8 @@ export interface AgentOptions {
   readonly address: () => string
   /** The agent owns the drivers and closes them when it stops. */
   readonly drivers: readonly RuntimeDriver[]
+  /** See `DriverHost.dir`. */
+  readonly driverDir?: (driver: string) => string | undefined
   /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. */
   readonly storage: Storage
   readonly clock: Clock
@@ -142,6 +144,11 @@ export class Agent implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
    */
   async start(): Promise<void> {
+    const { node, driverDir } = this.#options
+    // The description travels only in a registration.
+    const statusChanged = (): void => (this.#stopped === undefined ? this.registerAnew() : undefined)
+    for (const driver of this.#registry.all())
+      driver.attach?.({ node, dir: driverDir?.(driver.name), logger: this.#logger, statusChanged })
     await this.#worker.open()
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping

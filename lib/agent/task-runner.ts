@@ -366,5 +366,13 @@ export function assignedOf(
   { secrets, configs }: TaskPayloads = { secrets: new Map(), configs: new Map() },
 ): Assigned {
   const { id, service, slot, spec } = task
-  return { id, service, slot: String(slot), spec: { ...spec, env: filledEnv(task, node) }, secrets, configs }
+  return {
+    id,
+    service,
+    serviceName: task.serviceName,
+    slot: String(slot),
+    spec: { ...spec, env: filledEnv(task, node) },
+    secrets,
+    configs,
+  }
 }

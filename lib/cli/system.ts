@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'
 import { readStreamAtMost } from '../compose/read-at-most.js'
+import { findEngineSocket } from '../drivers/docker/socket.js'
 import { systemClock, systemRandom } from '../peer/machine/system-world.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
@@ -63,6 +64,7 @@ export function systemCliWorld(): CliWorld {
       return () => void listeners.delete(heard)
     },
     connect: async (url, o) => (await import('../peer/client/client.js')).connect(url, o),
+    findEngine: findEngineSocket,
     createPeer: async (options) => (await import('../peer/peer.js')).createPeer(options),
     hasMemory: async () => (await import('../peer/directory/control-file-location.js')).hasMemory(),
     runDemo: async (options) => (await import('./demo.js')).runDemo(options),

@@ -4,7 +4,22 @@
  * May import: base, model. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
-export type { Assigned, DriverDescription, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from './driver.js'
+export { dockerDriver } from './docker/docker-driver.js'
+export type { DockerDriverOptions } from './docker/options.js'
+export type {
+  Assigned,
+  DriverDescription,
+  DriverHost,
+  ExecOptions,
+  KeptLog,
+  LogOptions,
+  RuntimeDriver,
+  TerminalSize,
+  Unit,
+  UnitEnd,
+  UnitLogLine,
+  UnitStats,
+} from './driver.js'
 export { type InlineContext, type InlineDriverOptions, type InlineFunction, inlineDriver } from './inline/inline-driver.js'
 export { type ProcessDriverOptions, processDriver } from './process/process-driver.js'
 export { DriverRegistry } from './registry.js'

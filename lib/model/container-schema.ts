@@ -57,6 +57,8 @@ export const containerSchema = object({
   logging: optional(object({ driver: optional(text(wordForm, 'a logging driver such as local')), options: texts })),
   aliases: optional(mapOf(text(wordForm, 'a network name'), listOf(text(wordForm, 'a host name'), 256, 'aliases'))),
   networkMode: optional(oneOf(['host', 'none'])),
+  pidMode: optional(oneOf(['host'])),
+  ipcMode: optional(oneOf(['host'])),
 })
 
 /** Refuses settings that the task's driver would ignore, or that contradict each other. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

@@ -38,4 +38,8 @@ export interface ContainerSettings {
   readonly aliases?: Readonly<Record<string, readonly string[]>>
   /** `host`: the container uses the node's network interfaces. `none`: it has only loopback. Default: it joins `task.networks`. */
   readonly networkMode?: 'host' | 'none'
+  /** The container sees the node's processes. */
+  readonly pidMode?: 'host'
+  /** The container shares the node's shared memory and semaphores. */
+  readonly ipcMode?: 'host'
 }

@@ -219,6 +219,7 @@ function fillDefaults(
       ...(task.health && { health: task.health }),
       workingDir: task.workingDir,
       stopSignal: task.stopSignal ?? 'SIGTERM',
+      ...(task.image !== undefined && task.stopSignal === undefined && { usesImageStopSignal: true }),
       stopGraceMs: task.stopGraceMs ?? 10_000,
       selfFenceAfterMs: task.selfFenceAfterMs,
       reserve: { cpuNanos: cpuNanosOf(reserve.cpus ?? 0), memoryBytes: reserve.memoryBytes ?? 0 },

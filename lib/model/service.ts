@@ -23,7 +23,7 @@ export interface TaskTemplate {
   readonly env?: Readonly<Record<string, string>>
   /** The absolute working directory on the task's node. */
   readonly workingDir?: string
-  /** Signal that asks the task to stop. Default 'SIGTERM'. */
+  /** Signal that asks the task to stop. Default: the image's STOPSIGNAL, or else 'SIGTERM'. */
   readonly stopSignal?: string
   /** Milliseconds between the stop signal and SIGKILL. Default 10,000. */
   readonly stopGraceMs?: number
@@ -116,6 +116,8 @@ export interface ResolvedServiceSpec {
     readonly env: Readonly<Record<string, string>>
     readonly workingDir: string | undefined
     readonly stopSignal: string
+    /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */
+    readonly usesImageStopSignal?: true
     readonly stopGraceMs: number
     readonly selfFenceAfterMs: number | undefined
     readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number }

@@ -152,10 +152,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
   }
   // Resolve the path now, because the app may change its working directory.
   const dir = options.dir === undefined ? undefined : resolve(options.dir)
-  const drivers = options.drivers ?? [
-    processDriver(dir === undefined ? {} : { dir: join(dir, 'tasks') }),
-    inlineDriver({ functions: {} }),
-  ]
+  const drivers = options.drivers ?? defaultDrivers(dir)
   const twice = drivers.find(({ name }, at) => drivers.findIndex((other) => other.name === name) !== at)
   if (twice !== undefined) {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `drivers: two are named ${twice.name}; give each its own name`, {
@@ -210,6 +207,10 @@ export function madeUpName(hostname: string, random: Random): string {
 function nameOfHost(hostname: string): string {
   const plain = hostname.replace(/[^a-zA-Z0-9._-]/g, '-').replace(/^[^a-zA-Z0-9]+/, '')
   return plain.slice(0, 50) || 'node'
+}
+
+export function defaultDrivers(dir: string | undefined): readonly RuntimeDriver[] {
+  return [processDriver(dir === undefined ? {} : { dir: join(dir, 'tasks') }), inlineDriver({ functions: {} })]
 }
 
 function isDriver(value: unknown): boolean {

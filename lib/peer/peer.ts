@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { Agent } from '../agent/index.js'
 import { clusterOver } from '../api/cluster.js'
 import { LinkCaller } from '../api/link-caller.js'
@@ -557,6 +558,7 @@ class RunningPeer implements Peer {
       description: async () => describeNode(this.#o.drivers.map(({ name }) => name)),
       address: () => this.address,
       drivers: this.#o.drivers,
+      driverDir: (name) => this.#dir && join(this.#dir.path, 'tasks', `driver-${name}`),
       storage: shared(this.#theDirectory().storage),
       clock: this.#clock,
       random: systemRandom,

@@ -31,6 +31,8 @@ export interface DriverSuite {
   /** A fresh driver; the suite closes it. */
   readonly make: () => RuntimeDriver | Promise<RuntimeDriver>
   readonly commands: DriverCommands
+  /** Turns one of `commands` into fields of the spec, for a driver that needs an image or options. */
+  readonly spec?: (command: readonly string[]) => Partial<Assigned['spec']>
   /** The driver's size limit for one task's log. The flood test writes several times as much. */
   readonly logBytesMax: number
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
@@ -50,7 +52,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
       const units: Unit[] = []
       try {
         await body(t, async (command, more) => {
-          const unit = await driver.prepare(assigned(command, more), never)
+          const unit = await driver.prepare(assigned(suite, command, more), never)
           units.push(unit)
           return unit
         })
@@ -211,7 +213,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
       `${suite.name}: keeps the lines of ended tasks for the next driver, until it is told to remove them`,
       async (t) => {
         const first = await suite.make()
-        const task = assigned(commands.print([{ stream: 'stderr', text: 'why it ended' }]), { id: 'kept/1.1' })
+        const task = assigned(suite, commands.print([{ stream: 'stderr', text: 'why it ended' }]), { id: 'kept/1.1' })
         const unit = await first.prepare(task, never)
         await unit.start(never)
         await unit.wait()
@@ -243,12 +245,16 @@ type Make = (
 
 let made = 0
 
-function assigned(command: readonly string[], more: { id?: string; env?: Readonly<Record<string, string>> } = {}): Assigned {
+function assigned(
+  suite: DriverSuite,
+  command: readonly string[],
+  more: { id?: string; env?: Readonly<Record<string, string>> } = {},
+): Assigned {
   return {
     id: more.id ?? `suite.${++made}.1`,
     service: 'suite',
     slot: '1',
-    spec: { ...plainTask, driver: '', command, env: more.env ?? {}, stopGraceMs: longMs },
+    spec: { ...plainTask, driver: '', command, env: more.env ?? {}, stopGraceMs: longMs, ...suite.spec?.(command) },
     secrets: new Map(),
     configs: new Map(),
   }

@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logger.js'
 import { debugLogger } from '../../peer/logger.js'
 import type { PeerOptions } from '../../peer/options.js'
 import { allOptions } from '../command.js'
+import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
 import { count, hostPort, listenAt, pair } from '../flags.js'
@@ -13,7 +14,7 @@ import { deservesRestart, noRestartHelps } from '../restart.js'
 import { dataDir, passphraseIn } from '../session.js'
 import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
 
-interface UpOptions {
+interface UpOptions extends EngineFlags {
   readonly dir?: string
   readonly listen?: string
   readonly advertise?: string
@@ -29,8 +30,7 @@ interface UpOptions {
 }
 
 export function addUpCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
-  program
-    .command('up')
+  addEngineFlags(program.command('up'))
     .description('run a peer here until it is told to stop: it comes back from its directory, else joins, else founds a cluster')
     .option('--dir <dir>', 'where its votes, log and keys live (env SKEIN_DIR, default ./.skein)')
     .option(
@@ -69,7 +69,10 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
   })
   try {
     const dir = dataDir(world, options)
-    const peer = await world.createPeer(peerOptions(world, options, dir, starting.signal))
+    const peer = await world.createPeer({
+      ...peerOptions(world, options, dir, starting.signal),
+      ...(await engineOptions(world, options, dir)),
+    })
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])

@@ -1,0 +1,40 @@
+/** The flags of `skein up` that concern the Docker engine. */
+import type { Command } from 'commander'
+import { SkeinError } from '../base/errors.js'
+import type { PeerOptions } from '../peer/options.js'
+import type { CliWorld } from './world.js'
+
+export interface EngineFlags {
+  readonly docker?: string | false
+  readonly allowPrivileged?: boolean
+  readonly addressPool?: readonly string[]
+  readonly keepTasks?: boolean
+}
+
+export function addEngineFlags(command: Command): Command {
+  return command
+    .optionsGroup('Containers:')
+    .option('--docker <socket>', "the Docker engine's socket (default: DOCKER_HOST, or a usual socket if there is one)")
+    .option('--no-docker', 'run no containers, even if there is an engine')
+    .option('--allow-privileged', 'run privileged containers on this node')
+    .option(
+      '--address-pool <range>',
+      'addresses for networks, such as 10.208.0.0/12; may be repeated',
+      (pool, pools: string[] = []) => [...pools, pool],
+    )
+    .option('--keep-tasks', 'leave containers running when this peer stops; the cluster waits 60 s for its next start')
+    .optionsGroup('Options:')
+}
+
+/** Adds the docker driver to the default drivers if this machine has an engine. */
+export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
+  const { allowPrivileged = false, addressPool: addressPools } = flags
+  const socket = flags.docker ?? world.findEngine?.()
+  if (socket === undefined || socket === false) {
+    if (!allowPrivileged && addressPools === undefined) return {}
+    const option = allowPrivileged ? '--allow-privileged' : '--address-pool'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })
+  }
+  const [{ dockerDriver }, { defaultDrivers }] = await Promise.all([import('../drivers/index.js'), import('../peer/options.js')])
+  return { drivers: [...defaultDrivers(dir), dockerDriver({ socket, allowPrivileged, ...(addressPools && { addressPools }) })] }
+}

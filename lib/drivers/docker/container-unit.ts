@@ -1,0 +1,213 @@
+/** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
+import { finished } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import { deferred } from '../../base/deferred.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import type { HealthCheck } from '../../model/health.js'
+import { containerWaitMs, engineLostMessage } from '../../model/outliving.js'
+import type { Assigned, ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitStats } from '../driver.js'
+import type { LogShelf } from '../log-shelf.js'
+import { ContainerLog } from './container-log.js'
+import { type Engine, ignoring } from './engine.js'
+import { execIn } from './exec.js'
+import { type EngineStats, statsOf } from './stats.js'
+
+export interface ContainerParts {
+  readonly engine: Engine
+  /** The engine's id of the container. */
+  readonly id: string
+  readonly task: Assigned
+  readonly imageHealth: HealthCheck | undefined
+  readonly forwardsPorts: boolean
+  readonly shelf: LogShelf
+  readonly logger: Logger
+  /** Limits how many heavy requests the engine gets at once. */
+  inTurn<T>(request: () => Promise<T>): Promise<T>
+  /** Reports a failed request, which may mean that the engine is in trouble. */
+  failed(): void
+  /** Removes the container with its files and unused networks. Never rejects. */
+  release(): Promise<void>
+}
+
+type Inspected = Dockerode.ContainerInspectInfo
+
+const killedCode = 137
+const reconnectMs = 250
+
+export class ContainerUnit implements Unit {
+  readonly imageHealth: HealthCheck | undefined
+  readonly #parts: ContainerParts
+  readonly #path: string
+  readonly #log: ContainerLog
+  readonly #ended = deferred<UnitEnd>()
+  #inspected: Inspected | undefined
+  #starting: Promise<void> | undefined
+  #isStopping = false
+  #isSignalled = false
+  #hasExited = false
+  #forcedAfterMs: number | undefined
+
+  constructor(parts: ContainerParts) {
+    this.imageHealth = parts.imageHealth
+    this.#parts = parts
+    this.#path = `/containers/${parts.id}`
+    this.#log = new ContainerLog(parts.engine, parts.id, parts.task, parts.shelf)
+  }
+
+  /** The container's address on its first network. */
+  get host(): string | undefined {
+    if (this.#inspected === undefined) return undefined
+    const { NetworkMode = '' } = this.#inspected.HostConfig
+    if (NetworkMode === 'host' || this.#parts.forwardsPorts) return '127.0.0.1'
+    return this.#inspected.NetworkSettings.Networks[NetworkMode]?.IPAddress || undefined
+  }
+
+  get forwardedPorts(): Unit['forwardedPorts'] {
+    if (!this.#parts.forwardsPorts) return undefined
+    const bound = Object.entries(this.#inspected?.NetworkSettings.Ports ?? {})
+    return Object.fromEntries(
+      bound.flatMap(([port, bindings]) =>
+        (bindings ?? []).filter(({ HostIp }) => HostIp === '127.0.0.1').map(({ HostPort }) => [port, Number(HostPort)]),
+      ),
+    )
+  }
+
+  /** Takes charge of a container that has been started, possibly by an earlier peer. */
+  adopt(inspected: Inspected): this {
+    this.#starting ??= Promise.resolve()
+    this.#inspected = inspected
+    this.#log.started()
+    void this.#watch().then((end) => end && this.#finish(end))
+    return this
+  }
+
+  start(signal: AbortSignal): Promise<void> {
+    this.#starting ??= this.#start(signal)
+    return this.#starting
+  }
+
+  wait(): Promise<UnitEnd> {
+    return this.#ended.promise
+  }
+
+  async stop(graceMs: number): Promise<void> {
+    this.#isStopping = true
+    if (this.#starting === undefined) await this.#finish({ code: killedCode, why: 'stopped before it started' })
+    await this.#starting?.catch(() => {}) // a failed start has ended the unit
+    if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
+    this.#isSignalled = true
+    const graceOver = deferred()
+    const timer = setTimeout(graceOver.resolve, graceMs).unref()
+    await Promise.race([this.#ended.promise, graceOver.promise])
+    clearTimeout(timer)
+    this.#forcedAfterMs ??= graceMs
+    await this.#kill('SIGKILL')
+    await this.#ended.promise
+  }
+
+  async remove(): Promise<void> {
+    await this.stop(0)
+    await this.#log.remove()
+  }
+
+  logs(options: LogOptions): AsyncIterable<UnitLogLine> {
+    return this.#log.read(options)
+  }
+
+  exec(command: readonly string[], options: ExecOptions): Promise<number> {
+    return execIn(this.#parts.engine, this.#parts.id, command, options)
+  }
+
+  async stats(signal: AbortSignal): Promise<UnitStats> {
+    return statsOf(await this.#parts.engine.read<EngineStats>(`${this.#path}/stats`, { query: { stream: false }, signal }))
+  }
+
+  async #start(signal: AbortSignal): Promise<void> {
+    const { engine, inTurn, failed } = this.#parts
+    try {
+      await inTurn(async () => {
+        if (signal.aborted || this.#isStopping)
+          throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+        // The request gets no signal, because the engine would start the container anyway.
+        await engine.call('POST', `${this.#path}/start`)
+      })
+      this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
+    } catch (cause) {
+      const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
+      if (!isAborted) failed()
+      const why = startFailure(messageOf(cause))
+      await this.#finish({ code: isAborted ? killedCode : 126, why })
+      throw isAborted ? cause : new Error(why, { cause })
+    }
+  }
+
+  async #kill(signal: string): Promise<void> {
+    if (this.#hasExited) return
+    await this.#parts.engine.call('POST', `${this.#path}/kill`, { query: { signal } }).catch(ignoring(404, 409))
+  }
+
+  /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
+  async #watch(): Promise<UnitEnd | undefined> {
+    const { engine, task, failed } = this.#parts
+    const lost = { code: killedCode, why: engineLostMessage }
+    let lostAtMs: number | undefined
+    while (!engine.isClosed) {
+      try {
+        if (lostAtMs === undefined) {
+          const exit = await engine.stream('POST', `${this.#path}/wait`).catch(ignoring(404))
+          if (exit !== undefined) await finished(exit.resume())
+        }
+        // A starting engine accepts connections long before it answers.
+        const deadline =
+          lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
+        const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
+        if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
+        if (!found.State.Running) return lostAtMs === undefined ? this.#endOf(found) : lost
+        lostAtMs = undefined
+      } catch {
+        if (engine.isClosed) break
+        if (lostAtMs === undefined) failed()
+        lostAtMs ??= performance.now()
+        // The container may still run. A self-fencing task must not be replaced on a guess.
+        if (performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined) return lost
+      }
+      await sleep(reconnectMs)
+    }
+    return undefined
+  }
+
+  #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {
+    if (code === killedCode && this.#forcedAfterMs !== undefined)
+      return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
+    if (code === 0 || !OOMKilled) return { code }
+    const { memoryBytes } = this.#parts.task.spec.limit
+    const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
+    return { code, why: `ran out of memory and was killed${limit}` }
+  }
+
+  /** The end is reported after the removal, so that a successor finds the container's ports and volumes free. */
+  async #finish(end: UnitEnd): Promise<void> {
+    if (this.#hasExited) return
+    this.#hasExited = true
+    const { task, logger, release } = this.#parts
+    // A lost engine may take minutes to answer, and the replacement must not wait for that.
+    if (end.why === engineLostMessage) this.#ended.resolve(end)
+    else if (this.#inspected !== undefined)
+      await this.#log
+        .copy()
+        .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not keep a container's log"))
+    this.#log.close()
+    await release()
+    this.#ended.resolve(end)
+  }
+}
+
+/** Drops the chain of prefixes that the engine, containerd and runc put before the reason. */
+function startFailure(message: string): string {
+  return message
+    .replace(/^.*(?:unable to start container process|starting container process caused): /, 'the container cannot start: ')
+    .replace(/^.*driver failed programming external connectivity on endpoint \S+ \(\w+\): /, 'a port cannot be published: ')
+    .replace(/: unknown$/, '')
+}

@@ -1,0 +1,322 @@
+import { randomUUID } from 'node:crypto'
+import { mkdir } from 'node:fs/promises'
+import type Dockerode from 'dockerode'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { silentLogger } from '../../base/logger.js'
+import type { HealthCheck } from '../../model/health.js'
+import type { DriverStatus } from '../../model/node.js'
+import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import { LogShelf } from '../log-shelf.js'
+import { ContainerGuard } from './container-guard.js'
+import { ContainerUnit } from './container-unit.js'
+import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf, type Surroundings } from './create-body.js'
+import { Engine, ignoring, statusOf } from './engine.js'
+import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
+import { label, ofNode } from './labels.js'
+import { Networks } from './networks.js'
+import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
+import { PayloadFiles } from './payload-files.js'
+import { limited } from './turns.js'
+
+/**
+ * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads for the first
+ * container. Containers survive a crash of the peer, and its next start takes them over. See docs/containers.md.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
+  const settings = resolveDockerOptions(options)
+  let driver: DockerDriver | undefined
+  let isAttached = false
+  // Without a peer, as in the contract suite, the driver owns its containers under a random id.
+  const attached = (): DockerDriver => {
+    driver ??= new DockerDriver(settings, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
+    return driver
+  }
+  return {
+    name: 'docker',
+    attach(host) {
+      if (isAttached)
+        throw new SkeinError(
+          'ERR_SKEIN_INVALID_OPTION',
+          'drivers: another peer uses this docker driver; call dockerDriver() for each peer',
+          { option: 'drivers' },
+        )
+      isAttached = true
+      void driver?.close()
+      driver = new DockerDriver(settings, host)
+    },
+    status: () => attached().status(),
+    describe: () => attached().describe(),
+    prepare: (task, signal) => attached().prepare(task, signal),
+    recover: (tasks) => attached().recover(tasks),
+    kept: () => attached().kept(),
+    async close() {
+      isAttached = false
+      await driver?.close()
+    },
+  }
+}
+
+/** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
+const requestsAtOnceMax = 8
+
+/** The driver for one start of one peer. */
+class DockerDriver {
+  readonly #settings: DockerSettings
+  readonly #host: DriverHost
+  readonly #engine: Engine
+  readonly #watch: EngineWatch
+  readonly #networks: Networks
+  readonly #files: PayloadFiles
+  readonly #guard: ContainerGuard
+  readonly #dir: string | undefined
+  readonly #shelf: LogShelf
+  readonly #inTurn = limited(requestsAtOnceMax)
+  /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
+  readonly #tasks = new Set<string>()
+  /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
+  readonly #pending = new Set<Promise<unknown>>()
+  #hasLeftovers = false
+
+  constructor(settings: DockerSettings, host: DriverHost) {
+    this.#settings = settings
+    this.#host = host
+    this.#engine = new Engine(settings.socket)
+    this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
+    this.#networks = new Networks(this.#engine, host.node, settings.pools)
+    this.#files = new PayloadFiles(settings.secretsDir, host.node)
+    this.#guard = new ContainerGuard(settings.socket)
+    this.#dir = settings.dir ?? host.dir
+    const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
+    this.#shelf = new LogShelf({ dir: this.#dir, bytesMax: settings.logBytesMax, filesMax: settings.logFilesMax, endedBytesMax })
+  }
+
+  status(): DriverStatus {
+    return { ...this.#watch.status, allowsPrivileged: this.#settings.allowPrivileged }
+  }
+
+  async describe(): Promise<DriverDescription> {
+    const { NCPU, MemTotal, MemoryLimit, CpuCfsQuota } = await this.#ready()
+    return { cpus: NCPU, memoryBytes: MemTotal, limits: MemoryLimit && CpuCfsQuota ? 'enforced' : 'ignored' }
+  }
+
+  prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    return this.#tracked(this.#prepare(task, signal))
+  }
+
+  /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
+  async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
+    const units = new Map<string, Unit>()
+    await this.#watch.check()
+    try {
+      for (const task of this.#watch.info === undefined ? [] : tasks) {
+        const found = await this.#ownContainer(task)
+        if (found === undefined || found.State.Status === 'created') continue
+        const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
+        this.#tasks.add(task.id)
+        this.#networks.hold(task)
+        units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
+      }
+    } catch (error) {
+      this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
+    }
+    void this.#tracked(this.#sweep())
+    return units
+  }
+
+  async kept(): Promise<ReadonlyMap<string, KeptLog>> {
+    if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
+    return await this.#shelf.kept()
+  }
+
+  /** Containers that were not stopped keep running, unless the guard removes them. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
+    await Promise.allSettled(this.#pending)
+    if (this.#hasLeftovers) await this.#sweep()
+    clearTimeout(timer)
+    this.#engine.close()
+    this.#watch.stop()
+    await this.#guard.close()
+  }
+
+  async #prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    const { node, dir } = this.#host
+    let id: string | undefined
+    this.#tasks.add(task.id)
+    try {
+      const info = await this.#ready()
+      const image = admit(task, info, this.#settings)
+      await this.#engine.client()
+      const imageHealth = await this.#imageHealth(image)
+      const networks = await this.#networks.join(task)
+      const files = await this.#files.write(task)
+      const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
+      const around = {
+        node,
+        image,
+        mounts: files.mounts,
+        network: networks[0],
+        forwardsPorts: hidesBridges(info),
+        cpus: info.NCPU,
+        log,
+      }
+      id = await this.#inTurn(() => this.#create(task, around, signal))
+      if (dir === undefined || task.spec.selfFenceAfterMs !== undefined) {
+        const own = dir === undefined ? networks.filter((_, at) => task.spec.networks[at]?.engine?.existing === undefined) : []
+        this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
+      }
+      for (const network of networks.slice(1))
+        await this.#engine.call('POST', `/networks/${network.id}/connect`, {
+          body: { Container: id, EndpointConfig: endpointOf(network) },
+        })
+      signal.throwIfAborted()
+      return this.#unit(task, id, imageHealth)
+    } catch (cause) {
+      await this.#release(task, id)
+      if (!signal.aborted) this.#failed()
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', messageOf(cause), { task: task.id }, { cause })
+    } finally {
+      for (const data of task.secrets.values()) data.fill(0)
+    }
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the engine's trouble */
+  async #ready(): Promise<EngineInfo> {
+    if (this.#watch.info === undefined || this.#watch.status.trouble !== undefined) await this.#watch.check()
+    const { info, status } = this.#watch
+    if (info !== undefined && status.trouble === undefined) return info
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', status.trouble ?? 'the docker driver is closed', { what: 'engine' })
+  }
+
+  async #imageHealth(image: string): Promise<HealthCheck | undefined> {
+    return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
+  }
+
+  async #create(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
+    signal.throwIfAborted()
+    const name = containerName(task)
+    const request = { query: { name, platform: task.spec.container?.platform }, body: createBody(task, around) }
+    const create = async (): Promise<string> =>
+      (await this.#engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
+    try {
+      return await create()
+    } catch (cause) {
+      if (statusOf(cause) !== 409) throw cause
+      // An earlier start of this peer may have prepared the same task.
+      const own = await this.#ownContainer(task)
+      if (own === undefined)
+        throw new Error(
+          `the name ${name} is taken by a container that this node did not create; rename or remove that container`,
+          { cause },
+        )
+      await this.#remove(own.Id)
+      return await create()
+    }
+  }
+
+  async #ownContainer(task: Assigned): Promise<Dockerode.ContainerInspectInfo | undefined> {
+    const path = `/containers/${containerName(task)}/json`
+    const found = await this.#engine
+      .read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs })
+      .catch(ignoring(404))
+    return found?.Config.Labels?.[label.node] === this.#host.node ? found : undefined
+  }
+
+  #unit(task: Assigned, id: string, imageHealth: HealthCheck | undefined): ContainerUnit {
+    return new ContainerUnit({
+      engine: this.#engine,
+      id,
+      task,
+      imageHealth,
+      forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
+      shelf: this.#shelf,
+      logger: this.#host.logger,
+      inTurn: this.#inTurn,
+      failed: () => this.#failed(),
+      release: () => this.#tracked(this.#release(task, id)),
+    })
+  }
+
+  async #release(task: Assigned, container: string | undefined): Promise<void> {
+    const later = (error: unknown): void => this.#sweepLater(error)
+    await this.#files.remove(task).catch(later)
+    if (container !== undefined) await this.#inTurn(() => this.#remove(container)).then(() => this.#guard.forget(task.id), later)
+    this.#tasks.delete(task.id)
+    if (this.#networks.leave(task)) await this.#networks.prune().catch(later)
+  }
+
+  /** Removes anonymous volumes too. */
+  async #remove(container: string): Promise<void> {
+    try {
+      await this.#engine.call('DELETE', `/containers/${container}`, { query: { force: true, v: true } }).catch(ignoring(404))
+    } catch (error) {
+      if (!messageOf(error).includes('already in progress')) throw error
+      await this.#engine.call('POST', `/containers/${container}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
+    }
+  }
+
+  /** After a failed request the engine's state is unknown: it may have created what was asked for, or lost a network. */
+  #failed(): void {
+    this.#hasLeftovers = true
+    this.#networks.forget()
+    void this.#watch.check()
+  }
+
+  #checked(hasChanged: boolean): void {
+    const { trouble } = this.#watch.status
+    if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node takes no containers: ${trouble}`)
+    if (hasChanged) this.#host.statusChanged()
+    if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
+  }
+
+  /** Removes this node's containers, files and networks that no task needs. Never rejects. */
+  async #sweep(): Promise<void> {
+    const later = (error: unknown): void => this.#sweepLater(error)
+    this.#hasLeftovers = false
+    try {
+      await this.#files.keepOnly(this.#tasks).catch(later)
+      if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
+      const query = { all: true, filters: ofNode(this.#host.node) }
+      const listed = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+      const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
+      const left = own.filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
+      await Promise.all(left.map((container) => this.#retire(container).catch(later)))
+      await this.#networks.prune()
+    } catch (error) {
+      later(error)
+    }
+  }
+
+  /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
+  async #retire({ Id, State }: Dockerode.ContainerInfo): Promise<void> {
+    if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoring(404))
+    await this.#remove(Id)
+  }
+
+  #sweepLater(error: unknown): void {
+    this.#hasLeftovers = true
+    this.#host.logger.debug({ why: messageOf(error) }, 'cleaning up on the engine is postponed')
+  }
+
+  #tracked<T>(work: Promise<T>): Promise<T> {
+    this.#pending.add(work)
+    return work.finally(() => this.#pending.delete(work))
+  }
+}
+
+/** Returns the task's image if this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
+function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo, { allowPrivileged }: DockerSettings): string {
+  if (image === undefined) throw new Error('the docker driver needs an image; set task.image')
+  if (container?.privileged && !allowPrivileged)
+    throw new Error('this node does not allow privileged containers; start its peer with --allow-privileged')
+  const controller =
+    (limit.memoryBytes && !info.MemoryLimit && 'memory') ||
+    (limit.cpuNanos && !info.CpuCfsQuota && 'cpu') ||
+    (limit.pids && !info.PidsLimit && 'pids')
+  if (controller)
+    throw new Error(
+      `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`,
+    )
+  return image
+}

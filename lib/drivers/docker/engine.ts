@@ -1,0 +1,186 @@
+/** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
+import { Agent, get, type IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import { json } from 'node:stream/consumers'
+import type Dockerode from 'dockerode'
+import { abortable } from '../../base/abort.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+
+export { findEngineSocket } from './socket.js'
+
+export interface EngineVersion {
+  readonly Version: string
+  readonly ApiVersion: string
+  readonly MinAPIVersion?: string
+}
+
+export interface EngineRequest {
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
+  readonly body?: object
+  readonly signal?: AbortSignal | undefined
+  /** For a stream, the deadline covers only its opening. Default two minutes. */
+  readonly timeoutMs?: number
+}
+
+/** API 1.41 (Docker 20.10) is the first that creates a container for a given platform. */
+const oldestMinor = 41
+/** The newest API that the requests were written for. */
+const newestMinor = 47
+/** A busy engine can take a minute to create a container. A longer deadline only delays the report of a hung engine. */
+const requestTimeoutMs = 120_000
+const successes = { 101: true, 200: true, 201: true, 204: true, 304: true }
+
+/** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
+  const minorOf = (version: string): number => Number(/^1\.(\d+)$/.exec(version)?.[1] ?? 0)
+  if (minorOf(ApiVersion) >= oldestMinor)
+    return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
+  const words = `the Docker engine is too old: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version' })
+}
+
+/** The HTTP status with which the engine refused a request. Undefined if it did not answer. */
+export function statusOf(error: unknown): number | undefined {
+  return (error as { statusCode?: number } | undefined)?.statusCode
+}
+
+/** For `catch`: treats the given refusals as success. */
+export function ignoring(...statuses: readonly number[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!statuses.includes(statusOf(error) ?? 0)) throw error
+    return undefined
+  }
+}
+
+export class Engine {
+  readonly socket: string
+  /** Connections are not reused: an engine that shuts down refuses new ones, but still answers on old ones. */
+  readonly #agent = new Agent({ keepAlive: false })
+  #api: string | undefined
+  #client: { readonly api: string; readonly docker: Dockerode } | undefined
+  #isClosed = false
+
+  constructor(socket: string) {
+    this.socket = socket
+  }
+
+  /** Asks for the engine's version and negotiates again, because the engine may have been upgraded. */
+  async greet(timeoutMs: number): Promise<string> {
+    const version = await this.read<EngineVersion>('/version', { timeoutMs })
+    this.#api = negotiate(version)
+    return `Docker ${version.Version}, API ${this.#api}`
+  }
+
+  /** A client for the negotiated version. @throws {SkeinError} ERR_SKEIN_NO_DRIVER if dockerode is not installed */
+  async client(): Promise<Dockerode> {
+    const Client = await loadDockerode()
+    if (this.#api === undefined) await this.greet(requestTimeoutMs)
+    const api = this.#api as string
+    if (this.#client?.api !== api) {
+      // The undefined keys override what dockerode takes from DOCKER_HOST and its relatives.
+      const local = { host: undefined, timeout: undefined, protocol: 'http', agent: this.#agent } as const
+      this.#client = { api, docker: new Client({ ...local, socketPath: this.socket, version: `v${api}` }) }
+    }
+    return this.#client.docker
+  }
+
+  /** A GET that works without dockerode, so that a peer that runs no container never pays for loading it. */
+  read<T>(path: string, request: EngineRequest = {}): Promise<T> {
+    const prefix = path === '/version' || this.#api === undefined ? '' : `/v${this.#api}`
+    return this.#within(request, async (signal) => {
+      const options = { socketPath: this.socket, path: prefix + withQuery(path, request), agent: this.#agent, signal }
+      const response = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on('error', reject))
+      const body = (await json(response)) as T & { message?: string }
+      if (response.statusCode === 200) return body
+      throw Object.assign(new Error(body.message), { statusCode: response.statusCode })
+    })
+  }
+
+  call<T = unknown>(method: 'POST' | 'DELETE', path: string, request: EngineRequest = {}): Promise<T> {
+    return this.#dial({ method }, path, request)
+  }
+
+  /** Opens a response as a stream. The caller destroys it. */
+  stream(method: 'GET' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
+    return this.#dial({ method, isStream: true }, path, request)
+  }
+
+  /** Upgrades a request to a two-way connection. The caller destroys it. */
+  hijack(path: string, request: EngineRequest): Promise<Duplex> {
+    return this.#dial({ method: 'POST', isStream: true, hijack: true }, path, request)
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Breaks off all requests and refuses new ones. */
+  close(): void {
+    this.#isClosed = true
+    this.#agent.destroy()
+  }
+
+  /** Uses dockerode's modem directly: its helper methods repeat a body in the URL, with all variables of a task. */
+  async #dial<T>(how: object, path: string, request: EngineRequest): Promise<T> {
+    const { modem } = await this.client()
+    const options = { _query: definedIn(request.query), _body: request.body ?? {} }
+    return await this.#within(request, (abortSignal) => {
+      const dial = { ...how, path: `${path}?`, options, abortSignal, statusCodes: successes }
+      return new Promise<T>((resolve, reject) => modem.dial(dial, (error, data) => (error ? reject(error) : resolve(data as T))))
+    })
+  }
+
+  async #within<T>(
+    { signal, timeoutMs = requestTimeoutMs }: EngineRequest,
+    send: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    if (this.#isClosed) throw new SkeinError('ERR_SKEIN_STOPPED', 'the docker driver is closed', { what: 'driver' })
+    signal?.throwIfAborted()
+    const over = new AbortController()
+    const abort = (): void => over.abort()
+    const timer = setTimeout(abort, timeoutMs).unref()
+    signal?.addEventListener('abort', abort)
+    try {
+      return await abortable(send(over.signal), over.signal, 'engine request')
+    } catch (error) {
+      if (signal?.aborted) throw error
+      if (!over.signal.aborted) throw this.#explained(error)
+      const words = `the Docker engine at ${this.socket} is slow: no answer within ${timeoutMs / 1000} s`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'engine', timeoutMs })
+    } finally {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  #explained(cause: unknown): Error {
+    const statusCode = statusOf(cause)
+    const said = messageOf(cause).replace(/^\(HTTP code \d+\) unexpected - /, '')
+    if (statusCode !== undefined) return Object.assign(new Error(said.trim()), { statusCode })
+    const { code } = cause as NodeJS.ErrnoException
+    const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'
+    const words = `the Docker engine at ${this.socket} ${problem}`
+    return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
+  }
+}
+
+function definedIn(query: EngineRequest['query'] = {}): Record<string, string> {
+  return Object.fromEntries(Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]])))
+}
+
+function withQuery(path: string, { query }: EngineRequest): string {
+  return query === undefined ? path : `${path}?${new URLSearchParams(definedIn(query))}`
+}
+
+async function loadDockerode(): Promise<typeof Dockerode> {
+  // A computed name keeps an app's bundler from requiring the optional package.
+  const name = ['docker', 'ode'].join('')
+  try {
+    return ((await import(name)) as { default: typeof Dockerode }).default
+  } catch (cause) {
+    if (!String((cause as NodeJS.ErrnoException).code).endsWith('MODULE_NOT_FOUND')) throw cause
+    const words =
+      'containers need the package dockerode; run `npm install dockerode` where skein is installed (with -g for a global skein), then restart the peer'
+    throw new SkeinError('ERR_SKEIN_NO_DRIVER', words, { driver: 'docker', available: [] }, { cause })
+  }
+}

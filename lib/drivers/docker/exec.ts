@@ -1,0 +1,63 @@
+/** Runs a command in a running container. */
+import { addAbortSignal, type Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type Dockerode from 'dockerode'
+import type { ExecOptions, TerminalSize } from '../driver.js'
+import type { Engine } from './engine.js'
+import { frames } from './output.js'
+
+/** The engine may record the exit code a moment after the output ends. */
+const exitPollMs = 50
+
+/** An abort closes the command's input and output. The engine has no request that kills the command. */
+export async function execIn(
+  engine: Engine,
+  container: string,
+  command: readonly string[],
+  options: ExecOptions,
+): Promise<number> {
+  const { signal, onOutput, input, terminal } = options
+  const screen = { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
+  const body = { ...screen, Cmd: command, AttachStdin: input !== undefined, AttachStdout: true, AttachStderr: true }
+  const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
+  const socket = await engine.hijack(`/exec/${Id}/start`, { body: screen, signal })
+  socket.on('error', () => {}) // the loops below see the error
+  addAbortSignal(signal, socket)
+  // Resizing fails once the command has ended, and then it no longer matters.
+  const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>
+    engine.call('POST', `/exec/${Id}/resize`, { query: { h: rows, w: columns }, signal }).catch(() => {})
+  // Engines before API 1.42 ignore ConsoleSize.
+  void Promise.resolve(terminal && resize(terminal))
+    .then(() => input && feed(socket, input, resize, terminal))
+    .catch((error: Error) => socket.destroy(error))
+  try {
+    if (terminal === undefined) for await (const { stream, data } of frames(socket)) await onOutput?.(stream, data)
+    else for await (const data of socket) await onOutput?.('stdout', data as Buffer)
+  } catch (error) {
+    // A command may end without reading all of its input.
+    if (!['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+  } finally {
+    socket.destroy()
+  }
+  for (;;) {
+    const { Running, ExitCode } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })
+    if (!Running && ExitCode !== null) return ExitCode
+    await sleep(exitPollMs, undefined, { signal })
+  }
+}
+
+async function feed(
+  socket: Duplex,
+  input: NonNullable<ExecOptions['input']>,
+  resize: (size: TerminalSize) => Promise<unknown>,
+  terminal: TerminalSize | undefined,
+): Promise<void> {
+  for await (const item of input) {
+    if (!socket.writable) return
+    if (item instanceof Uint8Array) await new Promise((resolve) => socket.write(item, resolve))
+    else await resize(item)
+  }
+  // The engine drops a terminal's output when its input closes, so a terminal gets Ctrl-D instead.
+  if (terminal === undefined) socket.end()
+  else if (socket.writable) socket.write('\x04')
+}

@@ -1,0 +1,29 @@
+import t from 'tap'
+import { dockerDriver } from '../../lib/drivers/index.js'
+import { testDriver } from '../../lib/testing/index.js'
+import { enterLab } from '../support/engine.js'
+
+const lab = await enterLab()
+const engine = await lab.startEngine()
+await engine.importBusybox()
+const dir = lab.dir()
+const sh = (script: string): string[] => ['busybox', 'sh', '-c', script]
+
+await testDriver(t, {
+  name: 'docker',
+  make: () => dockerDriver({ socket: engine.socket, dir, logBytesMax: 32 * 1024 }),
+  spec: ([image = '', ...command]) => ({ image, command, container: { networkMode: 'host' } }),
+  logBytesMax: 64 * 1024,
+  keepsLogs: true,
+  commands: {
+    sleep: sh('trap "exit 0" TERM; echo ready; sleep 1000 & wait'),
+    ignoreStop: sh('trap "" TERM; echo ready; sleep 1000'),
+    exit: (code) => sh(`exit ${code}`),
+    print: (lines) => sh(lines.map(({ stream, text }) => `echo '${text}' >&${stream === 'stdout' ? 1 : 2}`).join(';')),
+    flood: (lines, lineBytes) => sh(`echo ready; yes ${'x'.repeat(lineBytes)} | head -n ${lines}`),
+    printEnv: (name) => sh(`echo "$${name}"`),
+    missing: ['127.0.0.1:1/no-such-image'],
+  },
+})
+
+t.strictSame(await engine.leftovers(), [], 'nothing is left on the engine')
