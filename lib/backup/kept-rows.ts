@@ -1,7 +1,9 @@
 /** Selects the rows and fields that go into a backup. Pure. */
+
 import type { Cluster } from '../model/cluster.js'
 import { holdLabel } from '../model/level.js'
 import type { Node } from '../model/node.js'
+import { isOneOff } from '../model/one-off.js'
 import type { Secret } from '../model/secret.js'
 import { type Row, splitKey } from '../store/rows.js'
 
@@ -25,8 +27,10 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => U
         break
       }
       case 'service':
+        // A backup holds no tasks, so a one-off job or the last scheduled run would run again.
+        if (isOneOff(row.record.spec)) break
         specVersions.set(row.key, row.record.specVersion)
-        yield row
+        yield row.record.spec.mode?.schedule ? { ...row, record: { ...row.record, restartedVersion: undefined } } : row
         break
       case 'spec': {
         const [service, version] = splitKey(row.key)

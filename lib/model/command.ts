@@ -108,6 +108,10 @@ export type Op =
     }
   /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
   | { readonly op: 'service.remove'; readonly id: string }
+  /** Begins a scheduled run as the next spec version. Skipped unless the job is at `specVersion`, so no run begins twice. */
+  | { readonly op: 'job.start'; readonly id: string; readonly specVersion: number; readonly wallMs: number }
+  /** Records that the pre-deploy task of this version succeeded. */
+  | { readonly op: 'service.preDeployed'; readonly id: string; readonly specVersion: number }
   /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
   | {
       readonly op: 'tasks.create'
@@ -117,6 +121,7 @@ export type Op =
       readonly slotTo: number
       readonly desired: DesiredState
       readonly startAfterMs?: number
+      readonly pinnedNode?: string
     }
   /** Assigns tasks[i] to node id nodes[i]. Skips a task that is no longer pending, or whose node is not ready and active. */
   | { readonly op: 'tasks.assign'; readonly tasks: readonly number[]; readonly nodes: readonly string[] }

@@ -73,6 +73,8 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'service.restart': 2,
   'service.write': 2,
+  'job.start': 3,
+  'service.preDeployed': 3,
 }
 
 /**

@@ -2,8 +2,10 @@
  * Checks that a spec must pass before it is proposed. They never run during apply: older logs hold specs that fail these checks,
  * and replaying those logs must give the same tables. Pure.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { readConstraints } from './constraints.js'
+import { refuseModeChange } from './mode-schema.js'
 import { markChecked, resolveServiceSpec } from './resolve-service.js'
 import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './service.js'
 import { invalid } from './validate.js'
@@ -15,6 +17,7 @@ import { invalid } from './validate.js'
  */
 export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
   const { spec, resolved } = resolveServiceSpec(given)
+  if (was !== undefined) refuseModeChange(was, spec)
   if (was === undefined || !isDeepStrictEqual(spec.restart, was.restart)) refuseLimitOutOfReach(resolved)
   return markChecked(was === undefined ? spec : inOrderOf(was, spec))
 }

@@ -152,4 +152,8 @@ export interface Service {
   readonly version: number
   /** Set by `service.restart` of all tasks. Tasks of earlier spec versions are replaced even if their template is unchanged. */
   readonly restartedVersion?: number | undefined
+  /** The wall clock time at which the schedule last started a run. */
+  readonly scheduledAtMs?: number | undefined
+  /** The last spec version whose pre-deploy task succeeded. */
+  readonly preDeployedVersion?: number | undefined
 }

@@ -68,6 +68,8 @@ export interface Task {
   /** The leader's time when the observed state was recorded. */
   readonly observedAtMs: number
   readonly version: number
+  /** The only node that may run this task of a global service. */
+  readonly pinnedNode?: string | undefined
 }
 
 /** `service.slot.generation`: derived, so that a planner that plans again makes the same id. */

@@ -10,7 +10,7 @@ import { ViewCache } from './view-cache.js'
  * because the untried nodes had no room. Returns undefined if every suitable node has been tried.
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
-  if (last.observed !== 'rejected' || last.node === undefined) return undefined
+  if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {

@@ -1,8 +1,10 @@
 /** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
+
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import type { Service } from '../model/service.js'
 import type { View } from '../store/view.js'
+import { preDeployGate } from './jobs/pre-deploy.js'
 import { countsAsAttempt } from './restart.js'
 import { slotEnd } from './slot-end.js'
 import type { Slot } from './slots.js'
@@ -21,6 +23,7 @@ export function newTry(view: View, service: string): readonly Op[] {
 
 function hasUsed(view: View, record: Service): boolean {
   const when = view.spec(record.id, record.specVersion)?.restart.when
+  if (preDeployGate(view, record).state === 'failed') return true
   let slot = 0
   for (const task of view.tasksOfService(record.id)) {
     // A service may have very many tasks. Examine only slots with a task that can have used a restart attempt.

@@ -63,18 +63,18 @@ export class TaskChanges {
     this.#run.push(task.handle)
   }
 
-  create(slot: number, desired: 'ready' | 'running', startAfterMs: number | undefined): void {
-    const last = this.#create.at(-1)
+  create(slot: number, desired: 'ready' | 'running', startAfterMs: number | undefined, pinnedNode?: string): void {
+    const last = pinnedNode === undefined ? this.#create.at(-1) : undefined
     if (last !== undefined && last.slotTo === slot - 1 && last.desired === desired && last.startAfterMs === startAfterMs)
       last.slotTo = slot
-    else this.#create.push({ slotFrom: slot, slotTo: slot, desired, startAfterMs })
+    else this.#create.push({ slotFrom: slot, slotTo: slot, desired, startAfterMs, pinnedNode })
   }
 
   ops(service: string, specVersion: number): Op[] {
     const ops: Op[] = []
     if (this.#remove.length > 0) ops.push({ op: 'tasks.desire', tasks: this.#remove, desired: 'remove' })
     if (this.#shutdown.length > 0) ops.push({ op: 'tasks.desire', tasks: this.#shutdown, desired: 'shutdown' })
-    for (const { slotFrom, slotTo, desired, startAfterMs } of this.#create) {
+    for (const { slotFrom, slotTo, desired, startAfterMs, pinnedNode } of this.#create) {
       ops.push({
         op: 'tasks.create',
         service,
@@ -83,6 +83,7 @@ export class TaskChanges {
         slotTo,
         desired,
         ...(startAfterMs !== undefined && { startAfterMs }),
+        ...(pinnedNode !== undefined && { pinnedNode }),
       })
     }
     if (this.#settled.length > 0) ops.push({ op: 'tasks.desire', tasks: this.#settled, desired: 'shutdown' })
@@ -94,6 +95,7 @@ export class TaskChanges {
 interface NewTasks {
   readonly slotFrom: number
   slotTo: number
+  readonly pinnedNode: string | undefined
   readonly desired: 'ready' | 'running'
   readonly startAfterMs: number | undefined
 }

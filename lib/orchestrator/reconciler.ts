@@ -2,6 +2,7 @@
  * The leader's control loop: wake, plan, submit, sleep. Planners are stateless, so a new leader simply starts a new loop.
  * The loop keeps only the latest placement reports, which are never written to the log.
  */
+
 import { assert } from '../base/assert.js'
 import { type BackoffOptions, backoffMs } from '../base/backoff.js'
 import type { Clock } from '../base/clock.js'
@@ -13,6 +14,7 @@ import type { View } from '../store/view.js'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from './chunks.js'
 import { planEnforcement } from './enforcer.js'
 import { noSilence, type Silence } from './fencing.js'
+import { planJobRuns } from './jobs/plan-runs.js'
 import { deathsText } from './node-death.js'
 import { earlier, type PlanStep } from './plan.js'
 import { planReaping } from './reaper.js'
@@ -168,6 +170,7 @@ export class Reconciler {
     const reports = new Map<string, PlacementReport>()
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
+      () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
       () => planServices(view(), time.now(), silence),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
       () => planReaping(view(), time.now(), silence),

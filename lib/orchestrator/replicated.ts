@@ -3,10 +3,14 @@
  * restarts, lost nodes and rolling updates, because they all act on the same slots.
  * Source: SwarmKit's replicated orchestrator.
  */
+
 import type { Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedUntilMs, noSilence, type Silence } from './fencing.js'
+import { gateOf } from './gate.js'
+import { globalPlaces } from './global.js'
+import { planJob } from './jobs/plan-job.js'
 import { earlier, type PlanStep, TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import { keptOf } from './shrink.js'
@@ -23,7 +27,8 @@ export function* planServices(view: View, nowMs: number, silence: Silence = noSi
   const ids = Array.from(view.services(), ({ id }) => id)
   for (const id of ids) {
     const service = view.service(id)
-    if (service !== undefined) yield* planService(view, service, nowMs, silence)
+    if (service?.spec.mode?.job !== undefined) yield planJob(view, service, nowMs, silence)
+    else if (service !== undefined) yield* planService(view, service, nowMs, silence)
   }
   yield* planLeftovers(view)
 }
@@ -39,6 +44,8 @@ const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
 function* planService(view: View, service: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
+  const gate = gateOf(view, service, spec)
+  if (gate.state !== 'open') return yield { ops: (gate.state === 'wait' && gate.ops) || [], wakeAtMs: undefined }
   const changes = new TaskChanges()
   const all: Place[] = []
   for (const slot of slotsOf(view, service.id)) {
@@ -46,9 +53,13 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
     if (all.length % slotsPerStep === 0) yield nothing
   }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
-  const { places, undecidedUntilMs } = keptOf(taken, spec.mode.replicas, service.updatedAtMs, nowMs)
+  const pinned = spec.mode.isGlobal && globalPlaces(view, spec, all)
+  const { places, undecidedUntilMs } = pinned
+    ? { ...pinned, undecidedUntilMs: undefined }
+    : keptOf(taken, spec.mode.replicas, service.updatedAtMs, nowMs)
   yield nothing
-  if (places.length < taken.length) removeOthers(taken, places, changes)
+  if (pinned) for (const task of pinned.surplus) changes.remove(task)
+  else if (places.length < taken.length) removeOthers(taken, places, changes)
   yield nothing
   const freshness = new Freshness(view, service, spec, spec.placement.maxPerNode > 0 ? tasksIn(places) : undefined)
   // Update nothing while a scale-down is undecided, because the updated slot might be removed.
@@ -61,12 +72,12 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
 
   const startsAtOf = (predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): number =>
     Math.max(startsAtMs(view, predecessors, startAfterMs, createdAtMs), fencedUntilMs(view, predecessors, silence, nowMs))
-  const fill = (slot: Slot, startAfterMs: number | undefined): void => {
+  const fill = (slot: Slot, startAfterMs: number | undefined, node: string | undefined): void => {
     const startsAt = startsAtOf(slot.tasks, startAfterMs, nowMs)
-    changes.create(slot.number, startsAt <= nowMs ? 'running' : 'ready', startAfterMs)
+    changes.create(slot.number, startsAt <= nowMs ? 'running' : 'ready', startAfterMs, node)
     if (startsAt > nowMs) wakeAtMs = earlier(wakeAtMs, startsAt)
   }
-  for (const { slot, occupancy } of withNewPlaces(places, all, spec.mode.replicas)) {
+  for (const { slot, occupancy, node } of withNewPlaces(places, all, spec.mode.replicas)) {
     if (++looked % slotsPerStep === 0) yield nothing
     const keeps = occupancy.state === 'filled' && !replaced.has(occupancy.task) ? occupancy.task : undefined
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
@@ -81,7 +92,7 @@ function* planService(view: View, service: Service, nowMs: number, silence: Sile
       wakeAtMs = earlier(wakeAtMs, occupancy.createAfterMs)
       continue
     }
-    if (keeps === undefined) fill(slot, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined)
+    if (keeps === undefined) fill(slot, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined, node)
     else if (keeps.desired === 'ready') {
       // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
       const startAfterMs = keeps.specVersion === service.specVersion ? keeps.startAfterMs : undefined

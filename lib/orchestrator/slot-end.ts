@@ -1,6 +1,8 @@
 /** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
+
 import { isTerminal, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
+import { runVersionOf } from './jobs/run.js'
 import { occupancyOf } from './slots.js'
 
 /** The final task of a slot. */
@@ -15,11 +17,11 @@ export interface SlotEnd {
 /** How a slot ended, or undefined if it has or will get a live task. @param service Service id. */
 export function slotEnd(view: View, service: string, slot: number): SlotEnd | undefined {
   const record = view.service(service)
-  const spec = record && view.spec(service, record.specVersion)
-  if (record === undefined || spec === undefined) return undefined
+  const version = record && runVersionOf(view, record)
+  if (version === undefined) return undefined
   const tasks = [...view.tasksOfSlot(service, slot)]
   // The time affects only when the next task starts, not whether there is one, so any value works.
-  const occupancy = occupancyOf(view, { number: slot, tasks }, record, spec, 0)
+  const occupancy = occupancyOf(view, { number: slot, tasks }, version.service, version.spec, 0)
   if (occupancy.state !== 'ended') return undefined
   return { task: occupancy.last, kind: occupancy.verdict.kind, why: occupancy.verdict.why }
 }

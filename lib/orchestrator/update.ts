@@ -28,6 +28,8 @@ export const trialAfterFailureMs = 30_000
 export interface Place {
   readonly slot: Slot
   readonly occupancy: Occupancy
+  /** The node to which the slot of a global service is pinned. */
+  readonly node?: string
 }
 
 /** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
@@ -82,7 +84,8 @@ export class Freshness {
     if (can === undefined) {
       const stays = (other: Task): boolean => this.isCurrent(other) && (this.#kept?.has(other) ?? true)
       this.#hasRoom ??= hasRoomFor(this.#view, this.#service, this.#spec, stays)
-      can = this.#hasRoom || hasRoomInPlaceOf(this.#view, this.#service, this.#spec, task, stays)
+      can =
+        (this.#hasRoom && task.pinnedNode === undefined) || hasRoomInPlaceOf(this.#view, this.#service, this.#spec, task, stays)
       this.#replaceable.set(key, can)
     }
     return can

@@ -35,10 +35,18 @@ export interface PlacementReport {
 
 const namesMax = 3
 
-/** Collects each node's reason for refusing the group. Call this only when no node has room left. */
-export function explain(table: NodeTable, filters: Filters, group: Group, placed: number, nowMs: number): PlacementReport {
+/** Collects each node's reason for refusing the group. Call this only when no node, or none of `rows`, has room left. */
+export function explain(
+  table: NodeTable,
+  filters: Filters,
+  group: Group,
+  placed: number,
+  nowMs: number,
+  rows?: ReadonlySet<number>,
+): PlacementReport {
   const reasons = new Map<string, Tally>()
   for (const [row, node] of table.nodes.entries()) {
+    if (rows?.has(row) === false) continue
     const code = filters.refusalOf(row)
     assert(code !== refusal.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
@@ -59,7 +67,7 @@ export function explain(table: NodeTable, filters: Filters, group: Group, placed
     group: group.key,
     placed,
     unplaced: group.tasks.length - placed,
-    evaluated: table.nodes.length,
+    evaluated: rows?.size ?? table.nodes.length,
     // The most common reason comes first. Ties are ordered by refusal code.
     reasons: [...reasons.values()].sort((a, b) => b.nodes - a.nodes || a.code - b.code).map((tally) => reasonOf(tally, group)),
     need: { cpuNanos: reserve.cpuNanos, memoryBytes: reserve.memoryBytes },

@@ -2,6 +2,7 @@
  * Assigns pending tasks to nodes, group by group, and explains what could not be placed. Pure.
  * The store checks each assignment again during apply.
  */
+
 import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
 import type { Service } from '../model/service.js'
@@ -11,6 +12,7 @@ import { explain, type PlacementReport } from './explain.js'
 import { Filters } from './filters.js'
 import { awaitsPlacement, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
 import { NodeTable } from './node-table.js'
+import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
 
@@ -138,6 +140,7 @@ function countService(table: NodeTable, census: Census): void {
 
 function place(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
   const filters = new Filters(table, group)
+  if (group.spec.mode.isGlobal) return placePinned(table, filters, group, view, nowMs)
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
     fillPenalty(table, group, view.census(group.service).failures, nowMs)

@@ -37,6 +37,8 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     updatedAtMs: draft.atMs,
     version: draft.version,
     restartedVersion: undefined,
+    scheduledAtMs: undefined,
+    preDeployedVersion: undefined,
   }
   draft.write({ kind: 'service', key: id, record })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })

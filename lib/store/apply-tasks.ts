@@ -44,6 +44,7 @@ export function createTasks(draft: Draft, op: OpOf<'tasks.create'>): void {
       createdAtMs: draft.atMs,
       observedAtMs: draft.atMs,
       version: draft.version,
+      pinnedNode: op.pinnedNode,
     }
     draft.write({ kind: 'slot', key: slotKey(service, slot), record: generation })
     draft.write({ kind: 'task', key: handle, record })

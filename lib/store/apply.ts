@@ -2,10 +2,12 @@
  * (tables, command) → outcome and changes. Pure and deterministic: replicas that apply the same commands stay equal byte for byte.
  * Source: Docker Swarm's task model.
  */
+
 import { SkeinError } from '../base/errors.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
+import { markPreDeployed, startJob } from './apply-job.js'
 import { deleteKey, putKey } from './apply-kv.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
@@ -45,6 +47,8 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'service.update': updateService,
   'service.restart': restartService,
   'service.write': writeService,
+  'service.preDeployed': markPreDeployed,
+  'job.start': startJob,
   'service.remove': removeService,
   'tasks.create': createTasks,
   'tasks.assign': assignTasks,

@@ -129,6 +129,8 @@ const opReader = tagged('op', {
   'service.restart': object({ id: string, tasks: oneOf('failed', 'all') }),
   'service.write': object({ id: string, spec: decidedSpec, resolved: anything, was: optional(natural), isNewSpec: boolean }),
   'service.remove': object({ id: string }),
+  'job.start': object({ id: string, specVersion: natural, wallMs: number }),
+  'service.preDeployed': object({ id: string, specVersion: natural }),
   'tasks.create': object({
     service: string,
     specVersion: natural,
@@ -136,6 +138,7 @@ const opReader = tagged('op', {
     slotTo: natural,
     desired,
     startAfterMs: optional(number),
+    pinnedNode: optional(string),
   }),
   'tasks.assign': object({ tasks: handles, nodes: array(string) }),
   'tasks.desire': object({ tasks: handles, desired }),

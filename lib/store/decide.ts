@@ -1,7 +1,9 @@
 /** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
+import { refuseCycle } from '../model/order-schema.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { changedSince, idsIn, makesSameTasks, renamed } from './apply-service.js'
@@ -17,6 +19,7 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 export function decide(view: View, ops: readonly Op[]): readonly Op[] {
   if (levelOf(view.cluster) < 2) return ops
   return ops.flatMap((op) => {
+    if (op.op === 'service.create' || op.op === 'service.update') refuseCycle(op.spec, (name) => view.serviceByName(name)?.spec)
     if (op.op === 'service.create') return decideCreate(view, op)
     return op.op === 'service.update' ? decideUpdate(view, op) : op
   })

@@ -125,6 +125,8 @@ const serviceForm = fields<Service>(
     updatedAtMs: count,
     version: count,
     restartedVersion: maybe(count),
+    scheduledAtMs: maybe(plain(number)),
+    preDeployedVersion: maybe(count),
   },
   7,
 )
@@ -175,22 +177,26 @@ export function unpackSpec(packed: unknown, { labels = {}, task }: ServiceSpec):
   return { ...resolved, labels, task: { ...resolved.task, env: task.env ?? {}, options: task.options } }
 }
 
-const taskForm = fields<Task>({
-  handle: count,
-  service: text,
-  slot: count,
-  generation: count,
-  specVersion: count,
-  node: maybe(text),
-  desired: plain(oneOf('ready', 'running', 'shutdown', 'remove')),
-  observed: plain(oneOf(...taskStates)),
-  message: text,
-  exitCode: maybe(plain(integer)),
-  startAfterMs: maybe(plain(number)),
-  createdAtMs: plain(number),
-  observedAtMs: plain(number),
-  version: count,
-})
+const taskForm = fields<Task>(
+  {
+    handle: count,
+    service: text,
+    slot: count,
+    generation: count,
+    specVersion: count,
+    node: maybe(text),
+    desired: plain(oneOf('ready', 'running', 'shutdown', 'remove')),
+    observed: plain(oneOf(...taskStates)),
+    message: text,
+    exitCode: maybe(plain(integer)),
+    startAfterMs: maybe(plain(number)),
+    createdAtMs: plain(number),
+    observedAtMs: plain(number),
+    version: count,
+    pinnedNode: maybe(text),
+  },
+  14,
+)
 
 const kvForm = fields<KeyValue>({ key: text, value: plain(bytes), version: count })
 

@@ -1,0 +1,55 @@
+/** Starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
+import { oneOffLabel, preDeployLabels } from '../../model/one-off.js'
+import type { Service } from '../../model/service.js'
+import type { View } from '../../store/view.js'
+import type { PlanStep } from '../plan.js'
+import { isAwaited, overdueStep } from './pre-deploy.js'
+import { outcomeOf, runOf } from './run.js'
+import { type Instant, nextRunMs } from './schedule.js'
+
+/** The output of a one-off job that its caller did not remove can be read for this long after its end. */
+export const oneOffKeptMs = 10 * 60_000
+
+const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
+
+export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
+  for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {
+    const job = view.service(id)
+    if (job === undefined) continue
+    const { mode, labels = {} } = job.spec
+    const parent = labels[preDeployLabels.service]
+    if (mode?.schedule !== undefined) yield scheduleStep(view, job, instant)
+    else if (parent !== undefined) yield preDeployStep(view, job, view.service(parent), instant.nowMs)
+    else if (labels[oneOffLabel] !== undefined) yield expiryStep(view, job, instant.nowMs)
+  }
+}
+
+function scheduleStep(view: View, job: Service, instant: Instant): PlanStep {
+  const { nowMs, wallMs } = instant
+  const dueMs = nextRunMs(view, job, instant)
+  if (dueMs === undefined) return nothing
+  if (dueMs > wallMs) return { ops: [], wakeAtMs: nowMs + dueMs - wallMs }
+  return { ops: [{ op: 'job.start', id: job.id, specVersion: job.specVersion, wallMs }], wakeAtMs: undefined }
+}
+
+/** A failed job stays while its service is at the same version, because the service would otherwise start the job again. */
+function preDeployStep(view: View, job: Service, parent: Service | undefined, nowMs: number): PlanStep {
+  if (parent === undefined) return removal(job)
+  const overdue = overdueStep(view, job, nowMs)
+  if (overdue !== undefined) return overdue
+  if (isAwaited(job, parent)) return parent.preDeployedVersion === parent.specVersion ? removal(job) : nothing
+  // The service has moved on, so a command that has not started must not start.
+  return runOf(view, job)?.failed.length ? expiryStep(view, job, nowMs) : removal(job)
+}
+
+function expiryStep(view: View, job: Service, nowMs: number): PlanStep {
+  const run = runOf(view, job)
+  const outcome = run && outcomeOf(run)
+  if (outcome === undefined || outcome.state === 'running') return nothing
+  const dueMs = outcome.endedAtMs + oneOffKeptMs
+  return dueMs <= nowMs ? removal(job) : { ops: [], wakeAtMs: dueMs }
+}
+
+function removal({ id }: Service): PlanStep {
+  return { ops: [{ op: 'service.remove', id }], wakeAtMs: undefined }
+}

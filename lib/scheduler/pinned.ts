@@ -1,0 +1,31 @@
+/** Places the tasks of a global service. Each task names its node, so the scheduler only checks that the task fits there. Pure. */
+import type { View } from '../store/view.js'
+import { explain } from './explain.js'
+import type { Filters } from './filters.js'
+import type { Group } from './groups.js'
+import type { NodeTable } from './node-table.js'
+import type { PlacementStep } from './scheduler.js'
+
+export function placePinned(table: NodeTable, filters: Filters, group: Group, view: View, nowMs: number): PlacementStep {
+  filters.fillRoom()
+  const tasks: number[] = []
+  const nodes: string[] = []
+  const refusing = new Set<number>()
+  for (const handle of group.tasks) {
+    const node = view.task(handle)?.pinnedNode ?? ''
+    const row = table.row(node)
+    if (row === undefined) continue // the node was removed, and the next plan removes the task
+    if (table.room[row] === 0) {
+      refusing.add(row)
+      continue
+    }
+    table.room[row]! -= 1
+    table.give(row, group.spec, 1)
+    tasks.push(handle)
+    nodes.push(node)
+  }
+  return {
+    ops: tasks.length > 0 ? [{ op: 'tasks.assign', tasks, nodes }] : [],
+    report: refusing.size > 0 ? explain(table, filters, group, tasks.length, nowMs, refusing) : undefined,
+  }
+}
