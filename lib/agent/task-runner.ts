@@ -11,7 +11,7 @@ import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { type DesiredState, isTerminal } from '../model/task.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
-import { filledEnv } from './templates.js'
+import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
 
 export interface TaskRunnerOptions {
@@ -365,14 +365,6 @@ export function assignedOf(
   node: string,
   { secrets, configs }: TaskPayloads = { secrets: new Map(), configs: new Map() },
 ): Assigned {
-  const { id, service, slot, spec } = task
-  return {
-    id,
-    service,
-    serviceName: task.serviceName,
-    slot: String(slot),
-    spec: { ...spec, env: filledEnv(task, node) },
-    secrets,
-    configs,
-  }
+  const { id, service, serviceName, slot } = task
+  return { id, service, serviceName, slot: String(slot), spec: filledSpec(task, node), secrets, configs }
 }

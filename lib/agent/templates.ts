@@ -1,20 +1,20 @@
-import { hostname } from 'node:os'
+import { hostname, machine, platform } from 'node:os'
 import type { AssignedTask } from '../api/session.js'
-import { fillTemplates, type TaskFacts } from '../model/task-templates.js'
+import { fillTask, fillTemplates, type TaskFacts } from '../model/task-templates.js'
 
-/** The task's environment variables, with templates such as `{{.Task.Slot}}` expanded. */
-export function filledEnv(
-  { id, service, serviceName, slot, spec }: AssignedTask,
-  node: string,
-): Readonly<Record<string, string>> {
+/** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */
+export function filledSpec({ id, service, serviceName, slot, spec }: AssignedTask, node: string): AssignedTask['spec'] {
   const facts: TaskFacts = {
     'Service.ID': service,
     'Service.Name': serviceName,
     'Node.ID': node,
     'Node.Hostname': hostname(),
+    'Node.Platform.Architecture': machine(),
+    'Node.Platform.OS': platform(),
     'Task.ID': id,
-    'Task.Name': `${serviceName}.${slot}`,
+    // As in Swarm, a container's task name is also the container's name.
+    'Task.Name': spec.image === undefined ? `${serviceName}.${slot}` : `${serviceName}.${slot}.${id}`,
     'Task.Slot': String(slot),
   }
-  return Object.fromEntries(Object.entries(spec.env).map(([name, value]) => [name, fillTemplates(value, facts)]))
+  return fillTask(spec, (text) => fillTemplates(text, facts))
 }

@@ -94,6 +94,8 @@ function movedUp(row: Row, jump: number, { sealSecret }: Founder): Row {
       return { ...row, record: { ...row.record, version: row.record.version + jump } }
     case 'network':
       return { ...row, record: { ...row.record, version: row.record.version + jump } }
+    case 'registry':
+      return { ...row, record: { ...row.record, sealed: sealSecret(row.key, row.record.sealed) } }
     case 'secret': {
       const { id, sealed, version } = row.record
       return { ...row, record: { ...row.record, sealed: sealSecret(id, sealed), version: version + jump } }

@@ -1,6 +1,7 @@
 /** Selects the rows and fields that go into a backup. Pure. */
 
 import type { Cluster } from '../model/cluster.js'
+import type { RegistryLogin } from '../model/image.js'
 import { holdLabel } from '../model/level.js'
 import type { Node } from '../model/node.js'
 import { isOneOff } from '../model/one-off.js'
@@ -13,7 +14,7 @@ import { type Row, splitKey } from '../store/rows.js'
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param openSecret Returns a secret's plaintext. The backup is sealed with its own key.
  */
-export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => Uint8Array): Generator<Row> {
+export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | RegistryLogin) => Uint8Array): Generator<Row> {
   const specVersions = new Map<string, number>()
   for (const row of rows) {
     if (row.record === undefined) continue
@@ -41,11 +42,15 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret) => U
       case 'slot':
         if (specVersions.has(splitKey(row.key)[0])) yield row
         break
+      case 'registry':
+        yield { ...row, record: { ...row.record, sealed: openSecret(row.record) } }
+        break
       case 'secret':
         yield { ...row, record: { ...row.record, sealed: openSecret(row.record) } }
         break
       case 'kv':
       case 'config':
+      case 'volume':
       case 'network':
         yield row
         break

@@ -1,6 +1,7 @@
 /** Tables → the bytes of a backup. Pure. */
 import { releaseVersion } from '../base/version.js'
 import type { Cluster } from '../model/cluster.js'
+import type { RegistryLogin } from '../model/image.js'
 import { levelOf } from '../model/level.js'
 import type { Secret } from '../model/secret.js'
 import type { PassphraseKey } from '../security/index.js'
@@ -25,7 +26,7 @@ export interface BackupSource {
   readonly rows: Iterable<Row>
   /** Milliseconds since 1970. */
   readonly nowMs: number
-  openSecret(secret: Secret): Uint8Array
+  openSecret(secret: Secret | RegistryLogin): Uint8Array
 }
 
 /** Lazily yields the file in pieces of about 128 KiB. A large row makes a larger piece. */

@@ -7,6 +7,7 @@ import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from 
 import { assert } from '../base/assert.js'
 import type { PayloadKind } from '../model/payload.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
+import { withLabels } from '../model/task-templates.js'
 import type { View } from '../store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 
@@ -90,7 +91,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: withEngineNetworks(view, spec.task),
+      spec: withEngineNetworks(view, withLabels(spec)),
     }
   }
 

@@ -129,7 +129,15 @@ export type Op =
   | { readonly op: 'tasks.desire'; readonly tasks: readonly number[]; readonly desired: DesiredState }
   /** Observed states only advance. A task already in a later state is skipped. */
   | { readonly op: 'tasks.observe'; readonly updates: readonly TaskObservation[] }
+  /** Records that the preparation of these tasks advances. Skips tasks that are not `preparing`. */
+  | { readonly op: 'tasks.progress'; readonly tasks: readonly number[]; readonly message: string }
   | { readonly op: 'tasks.remove'; readonly tasks: readonly number[] }
+  /** Replaces an earlier login to the registry. The leader sealed the password. */
+  | { readonly op: 'registry.login'; readonly id: string; readonly username: string; readonly sealed: Uint8Array }
+  | { readonly op: 'registry.logout'; readonly id: string }
+  /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
+  | { readonly op: 'volume.adopt'; readonly name: string; readonly node?: string }
+  | { readonly op: 'volume.forget'; readonly name: string }
   /** The leader sealed the value for this id, so the log never holds the plaintext. */
   | {
       readonly op: 'secret.create'

@@ -22,6 +22,8 @@ export interface BindMount {
   readonly source: string
   readonly target: string
   readonly readOnly?: boolean
+  /** Create a missing source as a directory instead of rejecting the task. */
+  readonly createSource?: boolean
   readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
 }
 

@@ -3,8 +3,10 @@
 import { parseConstraints, parseSpread } from './constraints.js'
 import { checkContainerTask, containerSchema, fileAccessEntries, imageSchema, pidsSchema } from './container-schema.js'
 import { checkHealth, healthSchema } from './health-schema.js'
+import { localImageSchema } from './image.js'
 import { replicasMax } from './mode.js'
 import { checkMode, jobRestart, modeSchema, resolveMode } from './mode-schema.js'
+import { checkMounts, mountsSchema } from './mount-schema.js'
 import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.js'
 import { checkOrder, orderEntries } from './order-schema.js'
 import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
@@ -78,6 +80,8 @@ const amounts = (memoryMinBytes: number) => ({
 const taskSchema = object({
   driver: optional(nameSchema),
   image: optional(imageSchema),
+  localImage: optional(localImageSchema),
+  mounts: optional(mountsSchema),
   container: optional(containerSchema),
   command: optional(listOf(text(noNul, 'text without NUL'), 1024, 'command words')),
   env: optional(textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')),
@@ -183,6 +187,7 @@ function checkSpec(value: unknown): ServiceSpec {
   checkOrder(spec)
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
+  checkMounts(spec.task)
   return spec
 }
 
@@ -213,6 +218,8 @@ function fillDefaults(
     task: {
       driver: task.driver ?? (task.image === undefined ? 'process' : 'docker'),
       ...(task.image !== undefined && { image: task.image }),
+      ...(task.localImage && task.localImage.name === task.image && { localImage: task.localImage }),
+      ...(task.mounts && task.mounts.length > 0 && { mounts: task.mounts }),
       ...(task.container && { container: task.container }),
       command: task.command ?? [],
       env: task.env ?? {},

@@ -2,6 +2,7 @@
 
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
+import type { LocalImage } from './image.js'
 import type { ResolvedMode, ServiceMode } from './mode.js'
 import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
@@ -13,8 +14,10 @@ import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
   readonly driver?: string
-  /** The container image, as `docker pull` takes it. */
+  /** The container image, as `docker pull` takes it. The leader appends the digest that a tag has at deploy. */
   readonly image?: string
+  /** Set by the leader instead of a digest if only engines hold the image. Leave it out to resolve the tag anew. */
+  readonly localImage?: LocalImage
   readonly container?: ContainerSettings
   readonly mounts?: readonly Mount[]
   readonly health?: HealthCheck
@@ -107,6 +110,7 @@ export interface ResolvedServiceSpec {
   readonly task: {
     readonly driver: string
     readonly image?: string
+    readonly localImage?: LocalImage
     readonly container?: ContainerSettings
     readonly mounts?: readonly Mount[]
     readonly health?: HealthCheck

@@ -11,5 +11,7 @@ import { hasTemplate } from './task-templates.js'
 export function levelOfTask(cluster: Pick<Cluster, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
   if (levelOf(cluster) < 2) return 1
   if (hasLaterFields(task)) return 3
-  return Object.values(task.env).some(hasTemplate) ? 2 : 1
+  const templated = Object.values(task.env).filter(hasTemplate)
+  if (templated.some((value) => value.includes('.Node.Platform.'))) return 3
+  return templated.length > 0 ? 2 : 1
 }

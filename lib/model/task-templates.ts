@@ -1,37 +1,56 @@
-/** Templates such as `web-{{.Task.Slot}}` in a task's environment. The node that runs the task expands them. */
-
-/** The values that templates can refer to. */
-export interface TaskFacts {
-  readonly 'Service.ID': string
-  readonly 'Service.Name': string
-  readonly 'Node.ID': string
-  readonly 'Node.Hostname': string
-  readonly 'Task.ID': string
-  /** SERVICE.SLOT */
-  readonly 'Task.Name': string
-  readonly 'Task.Slot': string
-}
-
-const names = {
-  'Service.ID': true,
-  'Service.Name': true,
-  'Node.ID': true,
-  'Node.Hostname': true,
-  'Task.ID': true,
-  'Task.Name': true,
-  'Task.Slot': true,
-} as const satisfies Readonly<Record<keyof TaskFacts, true>>
+/**
+ * Templates such as `web-{{.Task.Slot}}` in a task's environment, mounts and hostname. The leader expands those that refer to the
+ * service's labels, and the task's node expands the others.
+ * @see Docker's documentation of `docker service create`, "Create services using templates"
+ */
+import type { Mount } from './mount.js'
+import type { ResolvedServiceSpec } from './service.js'
 
 /** The supported placeholders. Other text in braces stays unchanged, because it may be another program's template. */
-export const templateNames = Object.keys(names) as readonly (keyof TaskFacts)[]
+export const templateNames = [
+  'Service.ID',
+  'Service.Name',
+  'Node.ID',
+  'Node.Hostname',
+  'Node.Platform.Architecture',
+  'Node.Platform.OS',
+  'Task.ID',
+  'Task.Name',
+  'Task.Slot',
+] as const
 
-const template = /\{\{\s*\.([A-Za-z]+\.[A-Za-z]+)\s*\}\}/g
+/** The values that templates can refer to. */
+export type TaskFacts = Readonly<Record<(typeof templateNames)[number], string>>
+
+type Texts = Readonly<Record<string, string>>
+type TaskSpec = ResolvedServiceSpec['task']
+
+const template = new RegExp(`\\{\\{\\s*\\.(${templateNames.join('|').replaceAll('.', '\\.')})\\s*\\}\\}`, 'g')
+/** `{{.Service.Labels}}`, `{{.Service.Labels.key}}` and `{{index .Service.Labels "key"}}`. */
+const labelTemplate = /\{\{\s*(?:\.Service\.Labels(?:\.(\w+))?|index\s+\.Service\.Labels\s+["`]([^"`{}]*)["`])\s*\}\}/g
 /** Matches any template that refers to Swarm's Service, Node or Task objects. */
-const likeTemplate = /\{\{[^{}]*\.(?:Service|Node|Task)\b[^{}]*\}\}/g
+const likeTemplate = /\{\{(?=[^{}]*\.(?:Service|Node|Task)\b)[^{}]*\}\}/g
 
-/** @see Docker's documentation of `docker service create`, "Create services using templates" */
-export function fillTemplates(text: string, facts: TaskFacts): string {
-  return text.replace(template, (whole, name: string) => (isKnown(name) ? facts[name] : whole))
+/** A template whose fact is missing stays unchanged. */
+export function fillTemplates(text: string, facts: Partial<TaskFacts>): string {
+  return text.replace(template, (whole, name: keyof TaskFacts) => facts[name] ?? whole)
+}
+
+/** A missing label expands to nothing. The whole map is printed as Go prints it. */
+export function fillLabels(text: string, labels: Texts): string {
+  return text.replace(labelTemplate, (_whole, field: string | undefined, indexed: string | undefined) => {
+    const key = field ?? indexed
+    if (key !== undefined) return Object.hasOwn(labels, key) ? (labels[key] as string) : ''
+    const pairs = Object.keys(labels)
+      .sort()
+      .map((each) => `${each}:${labels[each]}`)
+    return `map[${pairs.join(' ')}]`
+  })
+}
+
+/** Replaces every supported template with the same text. */
+export function replaceTemplates(text: string, replacement: string): string {
+  return text.replace(template, replacement).replace(labelTemplate, replacement)
 }
 
 export function hasTemplate(text: string): boolean {
@@ -40,12 +59,42 @@ export function hasTemplate(text: string): boolean {
 
 /** Returns the templates that look like Swarm's but that skein does not expand. */
 export function unknownTemplates(text: string): readonly string[] {
-  return (text.match(likeTemplate) ?? []).filter((each) => {
-    const name = new RegExp(`^${template.source}$`).exec(each)?.[1]
-    return name === undefined || !isKnown(name)
-  })
+  return (text.match(likeTemplate) ?? []).filter((each) => replaceTemplates(each, '') !== '')
 }
 
-function isKnown(name: string): name is keyof TaskFacts {
-  return Object.hasOwn(names, name)
+/** Applies `fill` to every text of the task that may hold templates. */
+export function fillTask(task: TaskSpec, fill: (text: string) => string): TaskSpec {
+  const { env, mounts, container } = task
+  return {
+    ...task,
+    env: fillValues(env, fill),
+    ...(mounts && { mounts: mounts.map((mount) => fillMount(mount, fill)) }),
+    ...(container?.hostname !== undefined && { container: { ...container, hostname: fill(container.hostname) } }),
+  }
+}
+
+const labelled = new WeakMap<ResolvedServiceSpec, TaskSpec>()
+
+/** The spec's task with the service's labels filled in. Cached, because all tasks of a service share the result. */
+export function withLabels(spec: ResolvedServiceSpec): TaskSpec {
+  const task = labelled.get(spec) ?? fillTask(spec.task, (text) => fillLabels(text, spec.labels))
+  labelled.set(spec, task)
+  return task
+}
+
+function fillMount(mount: Mount, fill: (text: string) => string): Mount {
+  const target = fill(mount.target)
+  if (mount.type === 'tmpfs') return { ...mount, target }
+  if (mount.type === 'bind') return { ...mount, target, source: fill(mount.source) }
+  return {
+    ...mount,
+    target,
+    ...(mount.source !== undefined && { source: fill(mount.source) }),
+    ...(mount.labels && { labels: fillValues(mount.labels, fill) }),
+    ...(mount.driverOptions && { driverOptions: fillValues(mount.driverOptions, fill) }),
+  }
+}
+
+function fillValues(texts: Texts, fill: (text: string) => string): Texts {
+  return Object.fromEntries(Object.entries(texts).map(([name, value]) => [name, fill(value)]))
 }

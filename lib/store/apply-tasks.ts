@@ -1,9 +1,11 @@
 /** Applies operations on tasks. Missing tasks are skipped, because a task may be deleted between planning and commit. Pure. */
+
 import { SkeinError } from '../base/errors.js'
 import type { Op, TaskObservation } from '../model/command.js'
 import { replicasMax } from '../model/resolve-service.js'
 import { canAdvance, isTerminal, rank, type Task, waitingMessage } from '../model/task.js'
 import { forgetSlotsIfUnused, forgetSpecIfUnused } from './apply-service.js'
+import { claimVolumes, settleVolumes } from './apply-volume.js'
 import type { Draft } from './draft.js'
 import { slotKey } from './rows.js'
 
@@ -62,6 +64,7 @@ export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>
     const node = draft.tables.node(nodes[index] as string)
     if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
     if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
+    if (!claimVolumes(draft, task, node)) continue
     observed(draft, { ...task, node: node.id }, { state: 'assigned', message: `placed on ${node.name}` })
   }
 }
@@ -82,6 +85,13 @@ export function observeTasks(draft: Draft, { updates }: OpOf<'tasks.observe'>): 
     // A task without a node can only move to a terminal state.
     if (task.node === undefined && !isTerminal(update.state)) continue
     observed(draft, task, update)
+  }
+}
+
+export function recordProgress(draft: Draft, { tasks, message }: OpOf<'tasks.progress'>): void {
+  for (const handle of tasks) {
+    const task = draft.tables.task(handle)
+    if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', message })
   }
 }
 
@@ -107,6 +117,7 @@ function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<T
     version: draft.version,
   }
   draft.write({ kind: 'task', key: task.handle, record })
+  if (draft.tables.hasVolumes) settleVolumes(draft, record)
 }
 
 function badOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

@@ -21,9 +21,11 @@ import {
   updateNode,
 } from './apply-node.js'
 import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
+import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
 import { createService, removeService, restartService, updateService, writeService } from './apply-service.js'
-import { assignTasks, createTasks, desireTasks, observeTasks, removeTasks } from './apply-tasks.js'
+import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
+import { adoptVolume, forgetVolume } from './apply-volume.js'
 import type { Change } from './changes.js'
 import { Draft } from './draft.js'
 import { requestsKept, type Tables } from './tables.js'
@@ -55,6 +57,11 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'tasks.desire': desireTasks,
   'tasks.observe': observeTasks,
   'tasks.remove': removeTasks,
+  'tasks.progress': recordProgress,
+  'registry.login': logIn,
+  'registry.logout': logOut,
+  'volume.adopt': adoptVolume,
+  'volume.forget': forgetVolume,
   'secret.create': createSecret,
   'secret.update': updateSecret,
   'secret.remove': removeSecret,

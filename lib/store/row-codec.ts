@@ -2,10 +2,12 @@
  * Converts rows to and from plain data. Each record is an array of its fields, which is compact and canonical. A decoded record
  * has the same keys in the same order as a record from apply, so a restored replica stays byte-equal with the others.
  */
+
 import type { Access, NodeCertificate, Root } from '../model/access.js'
 import type { Cluster, FormerNode } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import type { RegistryLogin } from '../model/image.js'
 import type { ClusterKey, Keyring } from '../model/keyring.js'
 import type { Software } from '../model/level.js'
 import { defaultNetwork, type Network, type NetworkRef } from '../model/network.js'
@@ -14,6 +16,7 @@ import type { PayloadRef } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
 import { type Task, taskStates } from '../model/task.js'
+import type { VolumeBinding } from '../model/volume.js'
 import { anything, array, badMessage, boolean, bytes, integer, natural, number, oneOf, string } from '../wire/decode.js'
 import { count, counts, type Form, fields, free, labels, list, listOr, maybe, openFields, plain, text, texts } from './forms.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, rowKinds } from './rows.js'
@@ -250,6 +253,8 @@ const forms: { readonly [Kind in Row['kind']]: Form<NonNullable<Extract<Row, { k
   task: taskForm,
   kv: kvForm,
   request: requestForm,
+  registry: fields<RegistryLogin>({ id: text, username: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
+  volume: fields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),
   secret: secretForm,
   config: configForm,
   network: networkForm,

@@ -1,12 +1,15 @@
 /** All replicated state consists of rows. A row has a kind, a key and a frozen record. Apply and snapshots work on rows. */
+
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import type { RegistryLogin } from '../model/image.js'
 import type { Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import type { VolumeBinding } from '../model/volume.js'
 import type { KeyValue } from './view.js'
 
 export interface Counters {
@@ -37,6 +40,8 @@ export type Row =
   | { readonly kind: 'kv'; readonly key: string; readonly record: KeyValue | undefined }
   /** Key: the position in the ring buffer of recent requests. */
   | { readonly kind: 'request'; readonly key: number; readonly record: AnsweredRequest | undefined }
+  | { readonly kind: 'registry'; readonly key: string; readonly record: RegistryLogin | undefined }
+  | { readonly kind: 'volume'; readonly key: string; readonly record: VolumeBinding | undefined }
   | { readonly kind: 'secret'; readonly key: string; readonly record: Secret | undefined }
   | { readonly kind: 'config'; readonly key: string; readonly record: Config | undefined }
   | { readonly kind: 'network'; readonly key: string; readonly record: Network | undefined }
@@ -58,6 +63,8 @@ export const rowKinds: readonly RowKind[] = [
   'secret',
   'config',
   'network',
+  'registry',
+  'volume',
 ]
 
 export function specKey(service: string, specVersion: number): string {

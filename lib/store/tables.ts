@@ -1,14 +1,17 @@
 /** The replicated tables and their indexes. Only apply and restore change them, through `write`. Pure. */
+
 import { unreachable } from '../base/assert.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import type { RegistryLogin } from '../model/image.js'
 import { defaultNetwork, type Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
 import type { PayloadHead, PayloadKind } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
 import { NamedTable } from './named-table.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, slotKey, specKey, splitKey } from './rows.js'
@@ -32,6 +35,8 @@ export class Tables implements View {
   readonly #tasks = new TaskIndex()
   readonly #kv = new SortedTable<KeyValue>()
   #keysBytes = 0
+  readonly #registries = new SortedTable<RegistryLogin>()
+  readonly #volumes = new SortedTable<VolumeBinding>()
   readonly #secrets = new NamedTable<Secret>(({ name }) => name)
   readonly #configs = new NamedTable<Config>(({ name }) => name)
   readonly #networks = new NamedTable<Network>(({ name }) => name)
@@ -127,6 +132,21 @@ export class Tables implements View {
   forgetSlots(service: string): LastGenerations {
     return this.#tasks.takeGenerations(service)
   }
+  registry(id: string): RegistryLogin | undefined {
+    return this.#registries.get(id)
+  }
+  registries(): Iterable<RegistryLogin> {
+    return this.#registries.values()
+  }
+  volume(name: string): VolumeBinding | undefined {
+    return this.#volumes.get(name)
+  }
+  volumes(): Iterable<VolumeBinding> {
+    return this.#volumes.values()
+  }
+  get hasVolumes(): boolean {
+    return this.#volumes.size > 0
+  }
   secret(id: string): Secret | undefined {
     return this.#secrets.get(id)
   }
@@ -197,6 +217,10 @@ export class Tables implements View {
         return { kind, key: text, record: this.#kv.get(text) }
       case 'request':
         return { kind, key: key as number, record: this.#requests.get(key as number) }
+      case 'registry':
+        return { kind, key: text, record: this.#registries.get(text) }
+      case 'volume':
+        return { kind, key: text, record: this.#volumes.get(text) }
       case 'secret':
         return { kind, key: text, record: this.#secrets.get(text) }
       case 'config':
@@ -242,6 +266,12 @@ export class Tables implements View {
       case 'request':
         this.#writeRequest(row.key, row.record)
         break
+      case 'registry':
+        put(this.#registries, row.key, row.record)
+        break
+      case 'volume':
+        put(this.#volumes, row.key, row.record)
+        break
       case 'secret':
         put(this.#secrets, row.key, row.record)
         break
@@ -286,6 +316,8 @@ export class Tables implements View {
     for (const record of this.#secrets.values()) yield { kind: 'secret', key: record.id, record }
     for (const record of this.#configs.values()) yield { kind: 'config', key: record.id, record }
     for (const record of this.#networks.values()) if (record !== defaultNetwork) yield { kind: 'network', key: record.id, record }
+    for (const record of this.#registries.values()) yield { kind: 'registry', key: record.id, record }
+    for (const record of this.#volumes.values()) yield { kind: 'volume', key: record.name, record }
   }
 
   #payloads(kind: PayloadKind): NamedTable<Secret> | NamedTable<Config> {

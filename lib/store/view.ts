@@ -1,11 +1,13 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import type { RegistryLogin } from '../model/image.js'
 import type { Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
 import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
 
 /** A replicated key with its value. */
@@ -50,6 +52,10 @@ export interface View {
   census(service: string): Census
   /** Live counts of the node's unfinished tasks, in no fixed order. */
   sharesOfNode(node: string): Iterable<Share>
+  registry(id: string): RegistryLogin | undefined
+  registries(): Iterable<RegistryLogin>
+  volume(name: string): VolumeBinding | undefined
+  volumes(): Iterable<VolumeBinding>
   secret(id: string): Secret | undefined
   secretByName(name: string): Secret | undefined
   secrets(): Iterable<Secret>

@@ -16,7 +16,7 @@ t.test('known templates are expanded, and other text in braces stays unchanged',
     ['a{{.Task.Slot}}b{{ .Service.Name }}', 'a1bweb', []],
     ['{{.Names}} {{ user }} {{', '{{.Names}} {{ user }} {{', []],
     ['{{.Task.Nothing}}', '{{.Task.Nothing}}', ['{{.Task.Nothing}}']],
-    ['{{index .Service.Labels "a"}}', '{{index .Service.Labels "a"}}', ['{{index .Service.Labels "a"}}']],
+    ['{{index .Service.Labels "a"}}', '{{index .Service.Labels "a"}}', []],
     ['{{.Task.Slot}}{{.Node.Platform}}', '1{{.Node.Platform}}', ['{{.Node.Platform}}']],
     ['{{.Taskforce}} {{.constructor.name}}', '{{.Taskforce}} {{.constructor.name}}', []],
   ]

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import { backupBytes } from '../../backup/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import type { RegistryLogin } from '../../model/image.js'
 import type { Secret } from '../../model/secret.js'
 import type { PassphraseKey } from '../../security/index.js'
 import type { Store } from '../../store/store.js'
@@ -15,7 +16,7 @@ export interface BackupWorld {
   /** As `ControlWorld.linearizable`. */
   linearizable(deadlineMs: number): Promise<void>
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Secret): Uint8Array
+  openSecret(secret: Secret | RegistryLogin): Uint8Array
 }
 
 /**
@@ -47,8 +48,12 @@ function opener(open: BackupWorld['openSecret']): BackupWorld['openSecret'] {
     try {
       return open(secret)
     } catch (cause) {
-      const words = `secret ${secret.name}: it does not open with this cluster's key, and a backup without it would not be whole; remove it (skein secret rm), then create it again`
-      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: `secret ${secret.name}` }, { cause })
+      const [what, remedy] =
+        'name' in secret
+          ? [`secret ${secret.name}`, 'remove it (skein secret rm), then create it again']
+          : [`login to ${secret.id}`, 'log in again (skein registry login)']
+      const words = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
+      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: what }, { cause })
     }
   }
 }

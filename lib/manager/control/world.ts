@@ -2,6 +2,7 @@
 import type { CallHead, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
 import type { CertificateAuthority, Endpoint, LogLine, Status, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
+import type { RegistryLogin } from '../../model/image.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
@@ -41,7 +42,7 @@ export interface ControlWorld extends LiveFacts {
   /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Secret): Uint8Array
+  openSecret(secret: Secret | RegistryLogin): Uint8Array
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
