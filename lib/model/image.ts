@@ -95,11 +95,16 @@ export function isLoopbackRegistry(registry: string): boolean {
 }
 
 /** Explains why a registry did not deliver or take an image, with the remedy. */
-export function refusalWords(registry: string, { type, why }: { readonly type: string; readonly why: string }, login: Pick<Credentials, 'username'> | undefined): string {
+export function refusalWords(
+  registry: string,
+  { type, why }: { readonly type: string; readonly why: string },
+  login: Pick<Credentials, 'username'> | undefined,
+): string {
   if (type === 'missing') return `not found in ${registry}; check the name and the tag (${why})`
   if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
   const remedy = `run \`skein registry login ${registry}\``
-  if (login !== undefined) return `access denied by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
+  if (login !== undefined)
+    return `access denied by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
   return `access denied by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`
 }
 

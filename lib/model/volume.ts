@@ -32,7 +32,7 @@ export function volumesOf(
 
 /** The volumes that a slot's tasks must follow. A global service has a separate volume on each node instead. */
 export function boundVolumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
-  if (spec.task.mounts === undefined || 'global' in spec.mode) return none
+  if (spec.task.mounts === undefined || spec.mode.isGlobal) return none
   return volumesOf(spec, service, slot, isOnNodeDisk).filter((name) => !hasTemplate(name))
 }
 

@@ -1,0 +1,86 @@
+/** What the leader may ask of the images and volumes in a node's container engine. */
+import type { Credentials } from '../model/image.js'
+
+/** What a registry said about a tag or a login. */
+export type RegistryAnswer =
+  | { readonly type: 'found'; readonly digest: string }
+  | { readonly type: 'missing' | 'denied' | 'unreachable'; readonly why: string }
+
+export interface EngineVolume {
+  readonly name: string
+  readonly driver: string
+  readonly mountpoint: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly isOnNodeDisk: boolean
+  /** A task of this cluster created the volume. */
+  readonly isOurs: boolean
+}
+
+/** The settings of a build, as `docker build` has them. */
+export interface BuildSettings {
+  /** The name and tag of the result. */
+  readonly image: string
+  /** The Dockerfile's path, relative to the context. Default `Dockerfile`. */
+  readonly dockerfile?: string | undefined
+  readonly args?: Readonly<Record<string, string>> | undefined
+  readonly labels?: Readonly<Record<string, string>> | undefined
+  readonly target?: string | undefined
+  readonly network?: string | undefined
+  readonly platform?: string | undefined
+  readonly noCache?: boolean | undefined
+  /** Pull the base images even if the engine has them. */
+  readonly pull?: boolean | undefined
+}
+
+export interface BuildOutput {
+  readonly lines: readonly string[]
+  /** The position from which to read on. */
+  readonly next: number
+  /** Set once the build has ended. A pushed image has a digest. */
+  readonly end?: { readonly digest?: string; readonly failure?: string }
+}
+
+/** method → [parameters, result]. */
+export interface EngineCalls {
+  /** Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. */
+  findImage: [{ readonly image: string }, { readonly id?: string; readonly digest?: string }]
+  askRegistry: [{ readonly image: string; readonly credentials?: Credentials }, RegistryAnswer]
+  /** Whether the engine's operator allows this registry without verified TLS. */
+  isInsecure: [{ readonly registry: string }, boolean]
+  /** Removes the images that this cluster brought, except those with the listed references or ids. */
+  pruneImages: [{ readonly keep: readonly string[] }, { readonly isDone: boolean }]
+  startBuild: [
+    {
+      readonly build: string
+      readonly settings: BuildSettings
+      readonly push: boolean
+      readonly logins: Readonly<Record<string, Credentials>>
+    },
+    null,
+  ]
+  /** Appends to the context's tar archive. Empty data ends the archive. Returns false if the build has ended. */
+  feedBuild: [{ readonly build: string; readonly offset: number; readonly data: Uint8Array }, boolean]
+  /** Waits a few seconds if there is no new output. */
+  readBuild: [{ readonly build: string; readonly from: number }, BuildOutput]
+  /** Forgets a build, and cancels it if it still runs. */
+  endBuild: [{ readonly build: string }, null]
+  listVolumes: [Record<never, never>, readonly EngineVolume[]]
+  removeVolume: [{ readonly name: string }, null]
+}
+
+export type EngineMethod = keyof EngineCalls
+
+export interface EngineStore {
+  readonly calls: { readonly [M in EngineMethod]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]> }
+  /** Called before the first task is prepared. */
+  connect(host: EngineStoreHost): void
+}
+
+/** What a node that pulls needs from its peer. */
+export interface EngineStoreHost {
+  /** The cluster's id. It marks the images and volumes that the cluster brings. */
+  readonly cluster: string
+  credentials(image: string, signal: AbortSignal): Promise<Credentials | undefined>
+  /** Reports that a pull has advanced. Never throws. */
+  progress(image: string, words: string): void
+}

@@ -1,0 +1,8 @@
+/**
+ * images: talks to registries and packs build contexts. Needs no engine. Users of this room load it on first use.
+ *
+ * May import: base, model, drivers. Must never know: the tables, sessions, which node runs what.
+ * @module
+ */
+export { openContext } from './build-context.js'
+export { checkLogin, lookUpTag } from './registry-client.js'

@@ -1,0 +1,61 @@
+/** Writes the headers of a tar archive. Pure. @see POSIX.1-2001, the pax interchange format */
+
+export interface TarEntry {
+  readonly path: string
+  readonly type: 'file' | 'directory' | 'link'
+  readonly mode: number
+  readonly sizeBytes: number
+  readonly modifiedMs: number
+  readonly link?: string
+}
+
+const blockBytes = 512
+const typeFlags = { file: '0', link: '2', directory: '5' } as const
+/** The largest number that a field of eleven octal digits holds. */
+const fieldMax = 8 ** 11 - 1
+
+export const archiveEnd = Buffer.alloc(2 * blockBytes)
+
+/** The zeros that follow a file's content. */
+export function paddingOf(sizeBytes: number): Buffer {
+  return Buffer.alloc((blockBytes - (sizeBytes % blockBytes)) % blockBytes)
+}
+
+/** Root owns every entry. Values that do not fit their field go into an extended header. */
+export function headerOf(entry: TarEntry): Buffer {
+  const { path, link = '', sizeBytes, type } = entry
+  const fits = (text: string): boolean => /^[ -~]{0,100}$/.test(text)
+  const extended = Buffer.from(
+    [
+      fits(path) ? '' : paxRecord('path', path),
+      fits(link) ? '' : paxRecord('linkpath', link),
+      sizeBytes <= fieldMax ? '' : paxRecord('size', String(sizeBytes)),
+    ].join(''),
+  )
+  const header = block(entry, typeFlags[type])
+  if (extended.length === 0) return header
+  const announcement = block({ ...entry, path: 'PaxHeader', sizeBytes: extended.length }, 'x')
+  return Buffer.concat([announcement, extended, paddingOf(extended.length), header])
+}
+
+/** A record starts with its own length, which includes the digits of that length. */
+function paxRecord(key: string, value: string): string {
+  const rest = ` ${key}=${value}\n`
+  const bytes = Buffer.byteLength(rest)
+  return `${bytes + String(bytes + String(bytes).length).length}${rest}`
+}
+
+function block({ path, mode, sizeBytes, modifiedMs, link = '' }: TarEntry, typeFlag: string): Buffer {
+  const bytes = Buffer.alloc(blockBytes)
+  const octal = (value: number, digits: number): string =>
+    Math.max(0, Math.min(value, fieldMax)).toString(8).padStart(digits, '0')
+  const [owner, blankChecksum] = [octal(0, 7), ' '.repeat(8)]
+  const numbers = [octal(mode & 0o7777, 7), owner, owner, octal(sizeBytes, 11), octal(Math.floor(modifiedMs / 1000), 11)]
+  bytes.write(path, 0, 100)
+  bytes.write(`${numbers.join('\0')}\0${blankChecksum}${typeFlag}`, 100)
+  bytes.write(link, 157, 100)
+  bytes.write('ustar\x0000', 257)
+  const checksum = bytes.reduce((sum, byte) => sum + byte, 0)
+  bytes.write(`${octal(checksum, 6)}\0`, 148)
+  return bytes
+}
