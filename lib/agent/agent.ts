@@ -14,6 +14,7 @@ import type { Storage } from '../storage/storage.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
 import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
+import { TaskAccess } from './task-access.js'
 import { TaskDb } from './task-db.js'
 import type { TaskWitness } from './task-witness.js'
 import { pauseOrThrow, within } from './waits.js'
@@ -56,8 +57,9 @@ export interface AgentStopOptions {
   /**
    * `stop-tasks` (default) stops every task within its grace period and reports it to the manager.
    * `leave-tasks` leaves the tasks running in their drivers.
+   * `keep-containers` leaves containers running and stops all other tasks.
    */
-  readonly drain?: 'stop-tasks' | 'leave-tasks'
+  readonly drain?: 'stop-tasks' | 'leave-tasks' | 'keep-containers'
   /** Aborts when too few managers remain to record the leave request. The agent then stops waiting for an answer. */
   readonly unheard?: AbortSignal
 }
@@ -80,6 +82,7 @@ const removedReason = 'the node was removed from the cluster'
  * Source: Docker Swarm's agent.
  */
 export class Agent implements AsyncDisposable {
+  readonly access = new TaskAccess({ runner: (id) => this.#worker.runner(id) })
   readonly #options: AgentOptions
   readonly #logger: Logger
   readonly #reporter: Reporter
@@ -189,14 +192,16 @@ export class Agent implements AsyncDisposable {
     return taskLogs(this.#worker, task, options)
   }
 
-  async #stop(drain: 'stop-tasks' | 'leave-tasks', unheard: AbortSignal): Promise<void> {
+  async #stop(drain: AgentStopOptions['drain'], unheard: AbortSignal): Promise<void> {
     const { clock } = this.#options
+    const tasks = drain === 'keep-containers' ? 'keep' : undefined
     this.announceStop()
+    if (tasks === 'keep') await this.#worker.releaseContainers()
     // Leave the session first, so that no new tasks arrive and replacements start elsewhere while the tasks stop.
-    let left = await this.#sendLeave(unheard)
+    let left = await this.#sendLeave(unheard, tasks)
     await this.#worker.shutFence(stoppedMessage)
     // A session may have opened since the first attempt.
-    left ??= await this.#sendLeave(unheard)
+    left ??= await this.#sendLeave(unheard, tasks)
     // The leader replaces a self-fencing task as soon as it knows that the task has ended. Only this node can report that.
     if (left !== undefined && this.#worker.hasFenced) await this.#reportFinalStates(left, unheard)
     this.#stopping.abort()
@@ -218,7 +223,7 @@ export class Agent implements AsyncDisposable {
    * Sends the leave request, so that the leader replaces the tasks without waiting for missed heartbeats. Resolves with the
    * session if the request was delivered, or still may be.
    */
-  async #sendLeave(unheard: AbortSignal): Promise<OpenSession | undefined> {
+  async #sendLeave(unheard: AbortSignal, tasks: 'keep' | undefined): Promise<OpenSession | undefined> {
     const session = this.#session
     if (session === undefined || unheard.aborted) return undefined
     const { node, clock } = this.#options
@@ -226,7 +231,7 @@ export class Agent implements AsyncDisposable {
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true
-      await within(clock, leaveTimeoutMs, session.api.leave(node, session.id), signal, 'leave')
+      await within(clock, leaveTimeoutMs, session.api.leave(node, session.id, tasks), signal, 'leave')
       return session
     } catch (error) {
       this.#logger.info({ node, why: messageOf(error) }, 'could not send the leave request')

@@ -97,6 +97,10 @@ export class TaskRunner {
     return { ...this.#options.task, desired: this.#desired }
   }
 
+  get unit(): Unit | undefined {
+    return this.#unit
+  }
+
   get report(): TaskReport {
     return this.#report
   }

@@ -6,6 +6,7 @@ import type { Moment } from '../base/moment.js'
 import type { Random } from '../base/random.js'
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
+import { outlivesPeer } from '../model/outliving.js'
 import { addResources, noResources, type Resources } from '../model/resources.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
@@ -221,6 +222,16 @@ export class Worker {
     await Promise.all(halts)
     await this.#removed()
     this.#keepPayloadsOf([])
+  }
+
+  /** Detaches from the tasks that outlive the peer, so that `halt` leaves them running. */
+  async releaseContainers(): Promise<void> {
+    this.#closing = true
+    const kept = [...this.#runners.values()].filter(
+      ({ task, report, isStopping }) => !isStopping && outlivesPeer(task.spec, report.state),
+    )
+    for (const { task } of kept) this.#runners.delete(task.id)
+    await Promise.all(kept.map((runner) => this.#guarded(runner.leave())))
   }
 
   /** Detaches from all tasks and leaves them running. Only self-fencing tasks are stopped. */

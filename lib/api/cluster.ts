@@ -11,6 +11,7 @@ import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, rea
 import { converge } from './converge.js'
 import { follow } from './follow.js'
 import { readTasks } from './read-tasks.js'
+import { taskAccess } from './task-access.js'
 import type {
   Call,
   Cluster,
@@ -129,6 +130,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
       },
       why: (ref, o) => call('tasks.why', { ref }, o),
       logs: (ref, o) => logs('tasks.logs', { task: ref }, o),
+      ...taskAccess(caller),
     },
     nodes: {
       get: (ref, o) => call('nodes.get', { ref }, o),

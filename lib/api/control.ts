@@ -2,6 +2,7 @@
  * The control API: the verbs that operators and embedding apps call. One table of parameters and results is shared by a peer's
  * `Cluster` object, remote clients and the manager that executes the verbs.
  */
+
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 import type { NodeRole } from '../model/node.js'
@@ -9,6 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
+import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
   CertificateAuthority,
   Change,
@@ -104,6 +106,8 @@ interface NewPayload {
 export interface ControlStreams {
   watch: [{ readonly kinds?: readonly Kind[]; readonly since?: Version }, Change]
   logs: [LogRequest, LogLine]
+  'tasks.exec': [{ readonly ref: string; readonly request: TaskRequest }, TaskAnswer]
+  'tasks.stats': [{ readonly ref: string }, TaskAnswer]
   /** The chunks of the backup file, encrypted with this key. Managers below level 2 throw ERR_SKEIN_UNKNOWN_METHOD. */
   backup: [PassphraseKey, Uint8Array]
 }
@@ -254,6 +258,8 @@ const streamSchemas = {
     // The version is fractional for a change that is not the last of its command.
     since: v.optional(v.pipe(v.number(), v.finite(), v.minValue(0))),
   }),
+  'tasks.exec': v.strictObject({ ref, request: taskRequestSchema }),
+  'tasks.stats': byRef,
   logs: v.strictObject({
     service: v.optional(ref),
     task: v.optional(ref),

@@ -28,7 +28,7 @@ export interface SessionApi {
    */
   report(node: string, session: string, reports: readonly TaskReport[]): Promise<{ readonly forget: readonly string[] }>
   /** Announces that the peer is stopping. Its node is marked down and its tasks are replaced without a heartbeat timeout. */
-  leave(node: string, session: string): Promise<void>
+  leave(node: string, session: string, tasks?: 'keep'): Promise<void>
 }
 
 export interface BeatAnswer {

@@ -4,7 +4,7 @@
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
-import type { LogOptions } from '../drivers/driver.js'
+import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
 import type { EngineNetwork } from '../model/network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { ResolvedPort } from '../model/port.js'
@@ -462,11 +462,23 @@ export interface Endpoints {
   watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
 }
 
+export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
+  /** Standard input, and new sizes of the terminal. Default: no input. */
+  readonly input?: AsyncIterable<Uint8Array | string | TerminalSize> | undefined
+}
+
 export interface Tasks {
   /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
   list(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<List<Task>>
   why(ref: string, o?: Call): Promise<Why>
+  /**
+   * Runs a command in a running task and resolves with its exit code. A service's name stands for its first running task.
+   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   */
+  exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
+  /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
+  stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
 }
 

@@ -7,6 +7,7 @@ import { systemClock, systemRandom } from '../peer/machine/system-world.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
 import { packageFile } from './package-files.js'
+import { openInput } from './typed-input.js'
 import type { CliSignal, CliWorld, TextSink } from './world.js'
 
 type Heard = Parameters<CliWorld['onSignal']>[0]
@@ -59,6 +60,7 @@ export function systemCliWorld(): CliWorld {
     random: systemRandom,
     isTyped: isatty(0), // `process.stdin.isTTY` would open the stream, which affects its other readers
     readStdin: ({ line } = { line: false }) => readStreamAtMost(process.stdin, stdinMaxBytes, { isLine: line }),
+    openInput,
     onSignal(heard) {
       listeners.add(heard)
       return () => void listeners.delete(heard)

@@ -2,6 +2,7 @@ import type { Cluster, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import type { Random } from '../base/random.js'
 import type { PeerOptions } from '../peer/options.js'
+import type { TypedInput } from './typed-input.js'
 
 export interface TextSink {
   write(text: string | Uint8Array): void
@@ -24,7 +25,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'nodes'> {
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
   readonly watch: Cluster['watch']
   on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
-  stop(): Promise<void>
+  stop(o?: { readonly tasks: 'keep' }): Promise<void>
 }
 
 export interface DemoOptions {
@@ -54,6 +55,8 @@ export interface CliWorld {
   readonly isTyped: boolean
   /** Reads stdin to its end, or with `line` to the end of the first line. */
   readStdin(o?: { readonly line: boolean }): Promise<Uint8Array>
+  /** Streams stdin. */
+  openInput?(mode: 'raw' | 'plain'): TypedInput
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
   onSignal(heard: (signal: CliSignal, count: number) => void): () => void
   connect(url: string, o: { readonly signal: AbortSignal }): Promise<Cluster & AsyncDisposable>

@@ -43,8 +43,8 @@ export class Dispatcher implements SessionApi {
     return await this.#leading().report(node, session, reports)
   }
 
-  async leave(node: string, session: string): Promise<void> {
-    await this.#leading().leave(node, session)
+  async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
+    await this.#leading().leave(node, session, tasks)
   }
 
   /** Milliseconds for which no leader can have answered the node; 0 while this manager does not lead. */

@@ -17,7 +17,8 @@ import type { Random } from '../base/random.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
 import type { Op, TaskObservation } from '../model/command.js'
-import { stoppedNodeMessage } from '../model/node.js'
+import { levelOf } from '../model/level.js'
+import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../model/node.js'
 import { canAdvance, type TaskState, taskId } from '../model/task.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import type { Change, Store } from '../store/index.js'
@@ -84,6 +85,8 @@ export class Term {
   readonly #awake: AwakeTime
   readonly #contacts: Contacts
   readonly #confirmation: LeaderConfirmation | undefined
+  /** Descriptions whose driver status waits for level 3, by node. */
+  readonly #withheld = new Map<string, { readonly session: string; readonly description: NodeDescription }>()
   readonly #ending = new AbortController()
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
@@ -170,7 +173,14 @@ export class Term {
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
     this.#wake(node)
-    const status: NodeStatus = { op: 'node.status', id: node, state: 'ready', message: 'ready', description: checked, address }
+    const status: NodeStatus = {
+      op: 'node.status',
+      id: node,
+      state: 'ready',
+      message: 'ready',
+      description: this.#recordable(node, session, checked),
+      address,
+    }
     try {
       await this.#nodes.add([[node, status]])
     } catch (error) {
@@ -178,6 +188,24 @@ export class Term {
       throw error
     }
     return { session, heartbeatMs: beatPeriodMs(this.#world.settings(), this.#world.random), managers: this.#world.managers() }
+  }
+
+  /** Older managers would drop the driver status, and their tables would diverge. */
+  #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
+    const { driverStatus, ...older } = description
+    if (driverStatus === undefined || levelOf(this.#world.store.view().cluster) >= 3) return description
+    this.#withheld.set(node, { session, description })
+    return older
+  }
+
+  #recordWithheld(): void {
+    if (levelOf(this.#world.store.view().cluster) < 3) return
+    for (const [id, { session, description }] of this.#withheld) {
+      if (!this.#sessions.holds(id, session)) continue
+      // After a failure the node's next registration brings the status. Until then its driver rejects what it cannot run.
+      this.#nodes.add([[id, { op: 'node.status', id, state: 'ready', message: 'ready', description }]]).catch(() => {})
+    }
+    this.#withheld.clear()
   }
 
   beat(node: string, session: string, agoMs = 0): BeatAnswer {
@@ -253,12 +281,14 @@ export class Term {
     return { updates, forget }
   }
 
-  async leave(node: string, session: string): Promise<void> {
+  async leave(node: string, session: string, tasks?: 'keep'): Promise<void> {
     this.#refuseWithoutSession(node, session)
     this.#sessions.leave(node, session)
     this.#wake(node)
     try {
-      await this.#nodes.add([[node, { op: 'node.status', id: node, state: 'down', message: stoppedNodeMessage }]])
+      await this.#nodes.add([
+        [node, { op: 'node.status', id: node, state: 'down', message: tasks === 'keep' ? keptNodeMessage : stoppedNodeMessage }],
+      ])
     } catch (error) {
       // The node is still recorded as up, so let the usual silence detection mark it down.
       this.#sessions.expect(node, this.#world.clock.now())
@@ -288,6 +318,7 @@ export class Term {
   }
 
   #changed(changes: readonly Change[]): void {
+    if (this.#withheld.size > 0) this.#recordWithheld()
     const touched = new Set<string>()
     for (const change of changes) {
       if (change.kind === 'task') {

@@ -8,7 +8,7 @@ export interface RuntimeDriver {
   readonly name: string
   /** Called once, before `recover` and `prepare`. */
   attach?(host: DriverHost): void
-  /** The driver's present condition, which becomes part of the node's description. */
+  /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */
   status?(): DriverStatus
   /** What this driver can offer on this machine. */
   describe(): Promise<DriverDescription>

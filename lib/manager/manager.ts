@@ -529,6 +529,7 @@ export class Manager {
       placement: (task) => this.#placement(task),
       waitsFor: ({ handle }) => this.#reconciler?.waitsFor(handle),
       endpoints: (service) => o.endpoints(service),
+      askTask: o.askTask,
       agentLogs: (node, task, request, signal) =>
         node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),
       raftRole: (raftId) => {

@@ -65,4 +65,5 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly dial: NonNullable<DispatcherWorld['dial']>
   /** Reads the logs of a task on another node. */
   readonly remoteLogs: ControlWorld['agentLogs']
+  readonly askTask?: ControlWorld['askTask']
 }

@@ -1,7 +1,7 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
-import type { NodeDescription } from './node.js'
+import type { DriverStatus, NodeDescription } from './node.js'
 import { labelsSchema, nameSchema } from './resolve-service.js'
-import { check, listOf, openObject, optional, plainData, text, wholeNumber } from './validate.js'
+import { check, flag, listOf, mapOf, openObject, optional, plainData, text, wholeNumber } from './validate.js'
 
 // Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.
 const nodeNameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
@@ -18,6 +18,9 @@ const descriptionSchema = openObject({
     memoryBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'bytes'),
   }),
   drivers: listOf(nameSchema, 64, 'driver names'),
+  driverStatus: optional(
+    mapOf(nameSchema, openObject({ runtime: optional(line), trouble: optional(line), allowsPrivileged: optional(flag()) })),
+  ),
   software: optional(
     openObject({
       version: text(/^[-+.0-9A-Za-z]{1,64}$/, 'a version'),
@@ -38,7 +41,9 @@ export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<st
 
 /** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeDescription(value: unknown, path = 'description'): NodeDescription {
-  const { software, ...rest } = check(descriptionSchema, plainData(value, path), path)
+  const { software, driverStatus = {}, ...rest } = check(descriptionSchema, plainData(value, path), path)
+  // Keeping only offered drivers bounds the size.
+  const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
   // Always set the `software` property, because a record restored from a snapshot has it too.
-  return { ...rest, software }
+  return { ...rest, software, ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }) }
 }

@@ -20,6 +20,10 @@ export type NodeState = (typeof nodeStates)[number]
 
 /** The message of a node that is down because its peer shut down gracefully. */
 export const stoppedNodeMessage = 'stopped'
+/** Like `stoppedNodeMessage`, for a peer that left its containers running. */
+export const keptNodeMessage = 'stopped; its containers keep running'
+/** The message of a node whose machine answers and whose peer is gone. */
+export const diedNodeMessage = 'its process died'
 
 /** The condition of one runtime driver on a node. */
 export interface DriverStatus {
@@ -39,6 +43,8 @@ export interface NodeDescription {
   readonly resources: Resources
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
+  /** By driver name, for the drivers that report a status. Recorded from level 3 on. */
+  readonly driverStatus?: Readonly<Record<string, DriverStatus>>
   /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
   readonly software?: Software | undefined
 }

@@ -1,7 +1,27 @@
-/** Containers outlive their peer, so the cluster waits for the peer before it replaces them. */
+/** Containers outlive their peer, so the cluster waits for the peer before it replaces them. Pure. */
+import { diedNodeMessage, keptNodeMessage, type Node } from './node.js'
+import type { ResolvedServiceSpec } from './service.js'
+import { isTerminal, rank, type Task, type TaskState } from './task.js'
+
+type Template = Pick<ResolvedServiceSpec['task'], 'image' | 'selfFenceAfterMs'>
 
 /** The wait after a crash of a peer or an engine. It covers a restart by a supervisor; a longer wait prolongs real outages. */
 export const containerWaitMs = 5_000
+/** The wait after a peer stopped and kept its containers. It covers an upgrade of skein. */
+const keptWaitMs = 60_000
 
-/** The message of a task that ended because of its engine. That is not a failure of the task. */
-export const engineLostMessage = 'its Docker engine stopped or restarted'
+/** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
+export function outlivesPeer({ image, selfFenceAfterMs }: Template, state: TaskState): boolean {
+  return image !== undefined && selfFenceAfterMs === undefined && rank(state) >= rank('starting') && !isTerminal(state)
+}
+
+/**
+ * The leader time until which a task on a down node is not replaced, or undefined if there is no wait. A node that went down
+ * through silence gets no wait, because that verdict itself takes longer than `containerWaitMs`.
+ */
+export function awaitedUntilMs(task: Task, template: Template, node: Node | undefined): number | undefined {
+  if (task.desired !== 'running' || !outlivesPeer(template, task.observed)) return undefined
+  if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
+  if (node.message === keptNodeMessage) return node.stateAtMs + keptWaitMs
+  return node.message === diedNodeMessage ? node.stateAtMs + containerWaitMs : undefined
+}

@@ -90,6 +90,9 @@ export const waitingMessage = 'waiting for a node'
 /** The message of a task evicted because its node no longer suits it. The restart policy does not count this as a failure. */
 export const displacedMessage = 'assigned node no longer meets constraints'
 
+/** The message of a task that ended because of its engine. The restart policy does not count this as a failure. */
+export const engineLostMessage = 'its Docker engine stopped or restarted'
+
 /** True if the task ended because its node was lost or no longer suits it. */
 export function wasDisplaced({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
   return observed === 'orphaned' || (observed === 'rejected' && message === displacedMessage)
@@ -114,7 +117,9 @@ export function ranAtMostMs({ createdAtMs, startAfterMs = 0, observedAtMs }: Tas
  */
 export const settledMs = 60_000
 
-/** True if the task's peer died: the peer reported this after restarting, or its ephemeral node's record was deleted. */
+/** True if the task's peer or engine died: the peer reported this, or its ephemeral node's record was deleted. */
 export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
-  return message === restartedMessage || (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
+  return (
+    message === restartedMessage || message === engineLostMessage || (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
+  )
 }

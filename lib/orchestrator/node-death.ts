@@ -2,7 +2,7 @@
  * Delays a task that may be killing its nodes, for example by exhausting their memory or by throwing inside the peer's process.
  * Tasks that merely ran on failing nodes must still move at once, so a delay needs evidence against the task. Pure.
  */
-import { type Node, stoppedNodeMessage } from '../model/node.js'
+import { keptNodeMessage, type Node, stoppedNodeMessage } from '../model/node.js'
 import { endedWithNode, isTerminal, settledMs, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { nextDelayMs, runTimeMs } from './restart-delay.js'
@@ -25,7 +25,7 @@ const lastNodesDelayMs = 30_000
 export function diedWithNode(view: View, task: Task): boolean {
   if (isTerminal(task.observed)) return endedWithNode(task)
   const node = nodeOf(view, task)
-  if (node?.state !== 'down' || node.message === stoppedNodeMessage) return false
+  if (node?.state !== 'down' || node.message === stoppedNodeMessage || node.message === keptNodeMessage) return false
   // A task that was still waiting to start cannot have killed the node.
   return task.desired !== 'ready' && (task.startAfterMs ?? 0) <= node.stateAtMs
 }

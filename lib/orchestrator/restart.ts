@@ -3,7 +3,9 @@
  * the stored tasks, so a new leader continues where the old leader stopped.
  * Source: SwarmKit's restart supervisor. Unlike in SwarmKit, losing a node costs no delay and no attempt.
  */
+
 import { meetsConstraints } from '../model/constraints.js'
+import { awaitedUntilMs } from '../model/outliving.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { endedWithNode, isTerminal, stoppedMessage, type Task, wasDisplaced } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
@@ -36,6 +38,8 @@ export function verdictAfter(
   }
   // A new spec version always gets an attempt, however the old task ended.
   if (last.specVersion !== specVersion && !wasLetStay(view, last, service, spec)) return { again: true, startAfterMs: undefined }
+  const awaitedMs = awaitedUntilMs(last, spec.task, view.node(last.node ?? ''))
+  if (awaitedMs !== undefined && awaitedMs > nowMs) return { again: true, startAfterMs: undefined, createAfterMs: awaitedMs }
   if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart.delayMs, nowMs) }
   const next = nextNode(view, service, spec, last)
   if (next === 'now') return { again: true, startAfterMs: stillAhead(last, nowMs) }

@@ -77,7 +77,7 @@ export class OwnCaller implements ControlCaller {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<ControlStreams[V][1]> {
     if (verb === 'watch') yield* this.#watch(params as ControlStreams['watch'][0], signal) as AsyncGenerator<ControlStreams[V][1]>
-    else if (verb === 'backup') yield* this.#source().stream(verb, params, signal)
+    else if (verb !== 'logs') yield* this.#source().stream(verb, params, signal)
     else yield* this.#logs(params as ControlStreams['logs'][0], signal) as AsyncGenerator<ControlStreams[V][1]>
   }
 

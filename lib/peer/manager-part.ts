@@ -1,6 +1,8 @@
 /** The manager side of a peer. It starts and stops as a unit, with the peer or on a role change while tasks keep running. */
+
 import type { LogRequest } from '../api/control.js'
 import type { TrustNews } from '../api/join.js'
+import type { AskTask } from '../api/task-access.js'
 import type { LogLine } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
@@ -40,6 +42,7 @@ export interface ManagerPartWorld {
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
+  readonly askTask: AskTask
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
 
@@ -95,6 +98,7 @@ export class ManagerPart {
       load: (id) => gossip.loadOf(id),
       endpoints: (service) => gossip.endpoints.list({ service }),
       localLogs,
+      askTask: world.askTask,
       ...managerCalls(pool),
     })
     return new ManagerPart(world, manager)

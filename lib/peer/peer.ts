@@ -52,11 +52,13 @@ import { type Part, Parts, startFailure, throwIfStopping } from './parts.js'
 import { RoleChange } from './role-change.js'
 import { localLogs } from './rpc/local-logs.js'
 import { installHandlers } from './rpc/peer-handlers.js'
+import { taskAsker, taskHandler } from './rpc/task-access.js'
 import { SessionFinder } from './session/session-finder.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
 import { drainNode } from './stopping/drain-node.js'
+import { refuseStop, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 
@@ -125,6 +127,7 @@ class RunningPeer implements Peer {
   #finder: SessionFinder | undefined
   #datagrams: DatagramLane | undefined
   #membership: PeerMembership | undefined
+  #keepsContainers = false
   #stopped: Promise<void> | undefined
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
@@ -177,7 +180,12 @@ class RunningPeer implements Peer {
       { name: 'certificate renewal', start: () => this.#keyWork?.keepCertificate() },
       { name: 'early control file', start: () => this.#startControlFileEarly() },
       { name: 'leader', start: () => this.#roles?.part?.usable },
-      { name: 'agent', start: () => this.#startAgent(), stop: () => this.#agent?.stop({ unheard: this.#deserted.signal }) },
+      {
+        name: 'agent',
+        start: () => this.#startAgent(),
+        stop: () =>
+          this.#agent?.stop({ drain: this.#keepsContainers ? 'keep-containers' : 'stop-tasks', unheard: this.#deserted.signal }),
+      },
       // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
       { name: 'keys', start: () => this.#keyWork?.startControlFile(), stop: () => this.#keyWork?.stop() },
       { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
@@ -297,6 +305,10 @@ class RunningPeer implements Peer {
   }
 
   async #listen(): Promise<void> {
+    this.#handlers.set(
+      'agent.task',
+      taskHandler(() => this.#agent),
+    )
     installHandlers(this.#handlers, {
       manager: () => this.#manager,
       managers: () => this.#managerAddresses(),
@@ -519,6 +531,7 @@ class RunningPeer implements Peer {
           levelIs: (level) => this.#identity.levelIs(level),
           leaderChanged: (leader, term) => this.#events.tell('leader', { leader, term }),
           unheard: () => this.#keyWork?.renew(),
+          askTask: taskAsker(this.id, () => this.#agent, this.#thePool(), this.#clock),
           localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
         })
       },
@@ -555,7 +568,7 @@ class RunningPeer implements Peer {
     const registered = deferred()
     this.#agent = new Agent({
       node: this.id,
-      description: async () => describeNode(this.#o.drivers.map(({ name }) => name)),
+      description: async () => describeNode(this.#o.drivers),
       address: () => this.address,
       drivers: this.#o.drivers,
       driverDir: (name) => this.#dir && join(this.#dir.path, 'tasks', `driver-${name}`),
@@ -592,7 +605,11 @@ class RunningPeer implements Peer {
     this.#usableSinceMs = this.#clock.now()
   }
 
-  stop({ drain = false, timeoutMs = 30_000 }: { readonly drain?: boolean; readonly timeoutMs?: number } = {}): Promise<void> {
+  stop(options: StopOptions = {}): Promise<void> {
+    const { drain = false, timeoutMs = 30_000, tasks } = options
+    const refusal = refuseStop(options, this.#o.dir)
+    if (refusal !== undefined) return Promise.reject(refusal)
+    if (this.#stopped === undefined) this.#keepsContainers = tasks === 'keep'
     this.#stopped ??= this.#stop(drain, timeoutMs, undefined)
     return this.#stopped
   }

@@ -4,6 +4,7 @@ import type { NodeRole } from '../model/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
+import type { StopOptions } from './stopping/stop-options.js'
 
 export interface PeerEvents {
   /**
@@ -33,7 +34,7 @@ export interface Peer extends Cluster, AsyncDisposable {
   /** This peer's local view of service endpoints. Reading it makes no network call. */
   readonly endpoints: Endpoints
   /** Stops the local tasks, hands over leadership and closes everything. Idempotent. */
-  stop(o?: { readonly drain?: boolean; readonly timeoutMs?: number }): Promise<void>
+  stop(o?: StopOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */
   status(): Status
   /** Counts and summaries of this process since it started. */

@@ -11,6 +11,7 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   | { readonly kind: 'down' | 'unknown' | 'drained' | 'paused' | 'degraded' | 'release' }
   /** `port` reads like `8080/tcp`. `service` names the service whose task has the port. */
   | { readonly kind: 'port'; readonly port: string; readonly service: string }
+  | { readonly kind: 'runtime'; readonly obstacle: string }
   | { readonly kind: 'driver'; readonly driver: string }
   | { readonly kind: 'constraint'; readonly constraint: string }
   /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
@@ -51,10 +52,11 @@ export function explain(
     assert(code !== refusal.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
     const held = code === refusal.port ? filters.heldPort(row) : undefined
-    const key = `${code} ${held?.service ?? constraint}`
+    const obstacle = code === refusal.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
+    const key = `${code} ${obstacle}${held?.service ?? constraint}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, constraint, held, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, obstacle, constraint, held, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
@@ -77,6 +79,7 @@ export function explain(
 
 interface Tally {
   readonly code: number
+  readonly obstacle: string
   readonly constraint: string
   readonly held: HeldPort | undefined
   nodes: number
@@ -84,7 +87,7 @@ interface Tally {
   mostFree: number
 }
 
-function reasonOf({ code, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
+function reasonOf({ code, obstacle, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
   const some = { nodes, names }
   if (held !== undefined) return { kind: 'port', port: formatClaim(held), service: held.service, ...some }
   switch (code) {
@@ -96,6 +99,8 @@ function reasonOf({ code, constraint, held, nodes, names, mostFree }: Tally, { s
       return { kind: 'paused', ...some }
     case refusal.degraded:
       return { kind: 'degraded', ...some }
+    case refusal.runtime:
+      return { kind: 'runtime', obstacle, ...some }
     case refusal.driver:
       return { kind: 'driver', driver: spec.task.driver, ...some }
     case refusal.constraint:
@@ -134,6 +139,8 @@ export function describeReason(reason: PlacementReason): string {
       return `${nodes} ${reason.nodes === 1 ? 'runs' : 'run'} a release that does not understand this task; upgrade ${reason.names.join(', ')}`
     case 'unknown':
       return `${nodes} not heard of yet`
+    case 'runtime':
+      return `on ${nodes} (${reason.names.join(', ')}) ${reason.obstacle}`
     case 'driver':
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':

@@ -1,4 +1,5 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
+import { driverObstacle } from '../model/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/port.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'
@@ -18,6 +19,7 @@ export const refusal = {
   maxPerNode: 10,
   release: 11,
   port: 13,
+  runtime: 14,
 } as const
 
 /** The filters of one group. Masks are computed once, so checking a node takes constant time. */
@@ -49,6 +51,7 @@ export class Filters {
       room[row] = 0
       if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
+      if (this.runtimeObstacle(row) !== undefined) continue
       let most = size
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
@@ -70,6 +73,7 @@ export class Filters {
     if (this.#drivers[row] === 0) return refusal.driver
     if (this.#constraints[row] !== 0) return refusal.constraint
     if (this.#releases[row] === 0) return refusal.release
+    if (this.runtimeObstacle(row) !== undefined) return refusal.runtime
     if (reserve.cpuNanos > table.freeCpuNanos[row]!) return refusal.cpu
     if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return refusal.memory
     if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return refusal.maxPerNode
@@ -80,6 +84,11 @@ export class Filters {
   /** A port that the group needs and that a task on the node already has. */
   heldPort(row: number): HeldPort | undefined {
     return this.#table.heldPort(row, this.#ports)
+  }
+
+  /** Why the node's driver takes no task of the group, if there is a reason. */
+  runtimeObstacle(row: number): string | undefined {
+    return driverObstacle(this.#table.nodes[row]!, this.#group.spec.task)
   }
 
   /** Text of the first constraint a node does not meet. */

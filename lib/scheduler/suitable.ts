@@ -1,5 +1,7 @@
 /** Checks whether nodes can run a service's tasks, without planning a placement. Pure. */
+
 import { meetsConstraints } from '../model/constraints.js'
+import { driverObstacle } from '../model/driver-status.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide } from '../model/port.js'
 import { addResources, fits, noResources } from '../model/resources.js'
@@ -12,7 +14,7 @@ import { countsForSpread, holdsResources } from './groups.js'
 export function couldRun(node: Node, { task, placement }: ResolvedServiceSpec): boolean {
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
-  return meetsConstraints(node, placement.constraints)
+  return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
 
 /** True if the node itself rejected the task, for example because it lacks the program or function. */

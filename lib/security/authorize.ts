@@ -36,6 +36,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.networks.get': everybody,
   'control.tasks.list': everybody,
   'control.tasks.get': everybody,
+  'control.tasks.stats': everybody,
   'control.tasks.why': everybody,
   'control.watch': everybody,
   'control.logs': everybody,
@@ -69,6 +70,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.networks.remove': operators,
   // A worker may set its own availability, but cannot undo an operator's change. The record tracks who set it.
   'control.nodes.availability': ownNode,
+  'control.tasks.exec': operators,
   'control.nodes.label': operators,
   'control.nodes.role': operators,
   'control.nodes.remove': operators,
@@ -93,6 +95,7 @@ export const permissions: Readonly<Record<string, Row>> = {
 
   // Between managers, and from managers to workers.
   'agent.logs': managers,
+  'agent.task': managers,
   'raft.snapshot': managers,
 }
 
@@ -109,7 +112,7 @@ export function authorize(role: LinkRole, verb: string): Reach | SkeinError<'ERR
  * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
 export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): SkeinError | undefined {
-  if (role === 'manager' || verb === 'agent.logs' || verb === 'join.managers') return undefined
+  if (role === 'manager' || verb === 'agent.logs' || verb === 'agent.task' || verb === 'join.managers') return undefined
   if (role === 'worker' && verb.startsWith('control.')) {
     const own = authorize(asker, verb)
     if (own instanceof SkeinError) return own

@@ -100,7 +100,7 @@ const nodeForm = fields<Node>({
   state: plain(oneOf(...nodeStates)),
   message: text,
   description: maybe(
-    fields<NodeDescription>({
+    openFields<NodeDescription & { readonly software: Software | undefined }>({
       hostname: text,
       os: text,
       arch: text,
@@ -108,7 +108,7 @@ const nodeForm = fields<Node>({
       resources: fields<NodeDescription['resources']>({ cpuNanos: count, memoryBytes: count }),
       drivers: texts,
       software: maybe(fields<Software>({ version: text, level: count })),
-    }),
+    }) as Form<NodeDescription>,
   ),
   createdAtMs: count,
   stateAtMs: count,

@@ -364,11 +364,13 @@ const lengthBytes = 3
 function nodeBytes(node: Node | undefined): number {
   if (node === undefined) return 0
   const { name, address, labels, description } = node
-  const { hostname = '', os = '', arch = '', drivers = [] } = description ?? {}
+  const { hostname = '', os = '', arch = '', drivers = [], driverStatus } = description ?? {}
   // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
   return (
-    Math.max(aboutBytesMin, bytesOf([address, hostname, os, arch, ...drivers])) +
-    bytesOf([name, ...Object.entries(labels).flat()])
+    Math.max(
+      aboutBytesMin,
+      bytesOf([address, hostname, os, arch, ...drivers, ...(driverStatus ? [JSON.stringify(driverStatus)] : [])]),
+    ) + bytesOf([name, ...Object.entries(labels).flat()])
   )
 }
 

@@ -223,6 +223,8 @@ export function fakeCluster(state: FakeState): Cluster {
       },
     },
     tasks: {
+      exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
+      stats: () => Promise.reject(new Error('the fake cluster measures nothing')),
       async get(ref) {
         heard('tasks.get', ref)
         return find('task', state.tasks, ref)

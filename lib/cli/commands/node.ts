@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import { driverTroubles } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -51,7 +52,7 @@ export const nodeColumns: readonly Column<Node>[] = [
   { head: 'TASKS', text: ({ tasks }) => String(tasks) },
   { head: 'VERSION', text: (node) => softwareOf(node)?.version ?? '?' },
   { head: 'ADDRESS', text: ({ address }) => address },
-  { head: 'WHY', text: ({ why, state }) => (state === 'ready' ? '' : why) },
+  { head: 'WHY', text: (node) => (node.state === 'ready' ? (driverTroubles(node) ?? '') : node.why) },
 ]
 
 const stateSigns = { ready: '✔', down: '✖', degraded: '◐', unknown: '○' } as const

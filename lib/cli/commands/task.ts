@@ -6,6 +6,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
+import { addTaskAccessCommands } from './task-access.js'
 
 export function addTaskCommands(program: Command, act: Act): void {
   const task = program.command('task').description('single runs of the replicas of services')
@@ -17,6 +18,7 @@ export function addTaskCommands(program: Command, act: Act): void {
   add('why <task>', 'why a task is where it is').action(act(why))
   add('inspect <task>', 'everything about one task, as JSON').action(act(inspect))
   addLogOptions(add('logs <task>', 'what it has written')).action(act(logs))
+  addTaskAccessCommands(task, act)
 }
 
 const failed: ReadonlySet<TaskState> = new Set(['failed', 'rejected', 'orphaned'])

@@ -81,7 +81,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     } else {
       world.stderr.write(`${first}: stopping; once more to stop at once\n`)
       ended.abort() // keep this peer's own shutdown out of the journal
-      await peer.stop()
+      await peer.stop(options.keepTasks ? { tasks: 'keep' } : undefined)
     }
     if (format === 'json') world.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
     return exitCodes.done

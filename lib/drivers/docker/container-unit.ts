@@ -1,4 +1,5 @@
 /** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
+
 import { finished } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
@@ -6,7 +7,8 @@ import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { HealthCheck } from '../../model/health.js'
-import { containerWaitMs, engineLostMessage } from '../../model/outliving.js'
+import { containerWaitMs } from '../../model/outliving.js'
+import { engineLostMessage } from '../../model/task.js'
 import type { Assigned, ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitStats } from '../driver.js'
 import type { LogShelf } from '../log-shelf.js'
 import { ContainerLog } from './container-log.js'

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
 import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
@@ -16,7 +17,6 @@ import { label, ofNode } from './labels.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
-import { limited } from './turns.js'
 
 /**
  * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads for the first

@@ -7,6 +7,7 @@ import { retry, retryClassOf } from '../../base/retry.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { backup } from './backup.js'
 import { logs } from './log-verbs.js'
+import { accessTask } from './task-access.js'
 import { verbTable } from './verbs.js'
 import { watch, watchWhileLed } from './watch.js'
 import type { ControlWorld } from './world.js'
@@ -169,6 +170,8 @@ export class ControlServer implements ControlCaller {
       return watch(this.#world, params as ControlStreams['watch'][0], signal) as AsyncIterable<ControlStreams[V][1]>
     if (verb === 'backup')
       return backup(this.#world, params as ControlStreams['backup'][0], signal) as AsyncIterable<ControlStreams[V][1]>
+    if (verb === 'tasks.exec' || verb === 'tasks.stats')
+      return accessTask(this.#world, params as ControlStreams['tasks.exec'][0], signal) as AsyncIterable<ControlStreams[V][1]>
     return logs(this.#world, params as ControlStreams['logs'][0], signal) as AsyncIterable<ControlStreams[V][1]>
   }
 

@@ -1,6 +1,7 @@
 /** Replicated records as the public API shows them. Pure. */
 
 import type { KeyObject, Network, Node, NodeLoad, Service, Task } from '../../api/types.js'
+import { driverTroubles } from '../../model/driver-status.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
@@ -98,7 +99,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     becoming: node.becoming,
     availability: node.availability,
     state: node.state,
-    why: node.message,
+    why: (node.state === 'ready' && driverTroubles(node)) || node.message,
     leader: facts.leader === node.id,
     raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
     address: node.address,

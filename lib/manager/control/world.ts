@@ -1,5 +1,7 @@
 /** The interface between the control verbs and the manager. */
+
 import type { CallHead, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
+import type { AskTask } from '../../api/task-access.js'
 import type { CertificateAuthority, Endpoint, LogLine, Status, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import type { RegistryLogin } from '../../model/image.js'
@@ -52,6 +54,7 @@ export interface ControlWorld extends LiveFacts {
   waitsFor(task: TaskRecord): string | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
+  readonly askTask?: AskTask | undefined
   agentLogs(
     node: string,
     task: string,

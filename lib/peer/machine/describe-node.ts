@@ -1,10 +1,33 @@
+import type { RuntimeDriver } from '../../drivers/driver.js'
 import { ownSoftware } from '../../model/level.js'
-import type { NodeDescription } from '../../model/node.js'
+import type { DriverStatus, NodeDescription } from '../../model/node.js'
 import { thisMachine } from './system-world.js'
 
 /** Describes this process and its machine for the node record. */
-export function describeNode(drivers: readonly string[]): NodeDescription {
+export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription {
   const { hostname, os, arch, pid, cpus, memoryBytes } = thisMachine()
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
-  return { hostname, os, arch, pid, resources, drivers, software: ownSoftware }
+  const statuses = drivers.flatMap((driver) =>
+    driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],
+  )
+  return {
+    hostname,
+    os,
+    arch,
+    pid,
+    resources,
+    drivers: drivers.map(({ name }) => name),
+    software: ownSoftware,
+    ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
+  }
+}
+
+/** Managers refuse a whole registration for one text that is too long. */
+function bounded({ runtime, trouble, allowsPrivileged }: DriverStatus): DriverStatus {
+  const line = (text: string): string => text.replaceAll('\0', ' ').slice(0, 255)
+  return {
+    ...(runtime && { runtime: line(runtime) }),
+    ...(trouble && { trouble: line(trouble) }),
+    ...(allowsPrivileged !== undefined && { allowsPrivileged }),
+  }
 }

@@ -52,7 +52,7 @@ function readLogLine(value: unknown): v.InferOutput<typeof lineSchema> {
 }
 
 /** Waits up to `linkWithinMs` for a link to `node`. If none comes up, the following call reports the error. */
-async function linked(
+export async function linked(
   pool: Pick<LinkPool, 'link' | 'observe'>,
   clock: Clock,
   node: string,

@@ -344,7 +344,7 @@ export class SessionFinder {
       assignments: (_node, session, signal) => this.#assignments(way, session, signal),
       report: async (_node, session, reports: readonly TaskReport[]) =>
         (await call('session.report', { session, reports })) as { forget: readonly string[] },
-      leave: async (_node, session) => void (await call('session.leave', { session })),
+      leave: async (_node, session, tasks) => void (await call('session.leave', { session, ...(tasks && { tasks }) })),
     }
   }
 
@@ -388,6 +388,6 @@ function localSession(manager: Pick<Manager, 'sessions'>): SessionApi {
     beat: async (node, session) => await manager.sessions().beat(node, session),
     assignments: (node, session, signal) => manager.sessions().assignments(node, session, signal),
     report: async (node, session, reports) => await manager.sessions().report(node, session, reports),
-    leave: async (node, session) => await manager.sessions().leave(node, session),
+    leave: async (node, session, tasks) => await manager.sessions().leave(node, session, tasks),
   }
 }

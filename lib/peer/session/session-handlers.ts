@@ -47,10 +47,24 @@ const helloSchema = v.object({
     pid: v.number(),
     resources,
     drivers: v.pipe(v.array(short), v.maxLength(64)),
+    driverStatus: v.exactOptional(
+      v.pipe(
+        v.record(
+          short,
+          v.object({
+            runtime: v.exactOptional(short),
+            trouble: v.exactOptional(short),
+            allowsPrivileged: v.exactOptional(v.boolean()),
+          }),
+        ),
+        v.maxEntries(64),
+      ),
+    ),
     software: v.optional(v.object({ version: short, level: v.number() })),
   }),
 })
 const sessionSchema = v.object({ session: short })
+const leaveSchema = v.object({ session: short, tasks: v.exactOptional(v.literal('keep')) })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })
 /** A forwarded call: the worker's node id and its parameters. */
 const relayedSchema = v.object({ node: short, params: v.unknown() })
@@ -72,7 +86,8 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
       const { session, reports } = read(reportsSchema, params)
       return await api.report(node, session, reports.map(known))
     }
-    await api.leave(node, read(sessionSchema, params).session)
+    const { session, tasks } = read(leaveSchema, params)
+    await api.leave(node, session, tasks)
     return null
   }
   const listen = (node: string, params: unknown, signal: AbortSignal): AsyncIterable<Assignments> =>
@@ -147,7 +162,7 @@ function lostLeader(error: unknown): unknown {
 
 function wordsOf(act: 'open' | 'report' | 'leave', params: unknown): unknown {
   if (act === 'open') return helloOf(params)
-  return act === 'report' ? read(reportsSchema, params) : read(sessionSchema, params)
+  return act === 'report' ? read(reportsSchema, params) : read(leaveSchema, params)
 }
 
 function helloOf(params: unknown): SessionHello {

@@ -1,0 +1,36 @@
+/** The streams `tasks.exec` and `tasks.stats`: finds the task and passes the request to its node. */
+import type { TaskAnswer, TaskRequest } from '../../api/task-access.js'
+import { SkeinError } from '../../base/errors.js'
+import { softwareOf } from '../../model/level.js'
+import { type Task, taskId } from '../../model/task.js'
+import { resolveTask } from '../../store/index.js'
+import type { View } from '../../store/view.js'
+import type { ControlWorld } from './world.js'
+
+export async function* accessTask(
+  { store, askTask }: ControlWorld,
+  { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
+  signal = new AbortController().signal,
+): AsyncGenerator<TaskAnswer> {
+  const view = store.view()
+  const task = runningTask(view, ref)
+  const node = task.node === undefined ? undefined : view.node(task.node)
+  const refusal = (why: string, what: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
+  if (node === undefined) throw refusal(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
+  if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
+  if (askTask === undefined || (softwareOf(node)?.level ?? 1) < 3)
+    throw refusal(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
+  yield* askTask(node.id, taskId(task), request, signal)
+}
+
+/** A service's name stands for its first running task. */
+function runningTask(view: View, ref: string): Task {
+  const service = view.serviceByName(ref)
+  if (service === undefined) return resolveTask(view, ref)
+  for (const task of view.tasksOfService(service.id))
+    if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {
+    what: 'task is not running',
+  })
+}

@@ -1,0 +1,25 @@
+/** What the condition of a node's drivers means for tasks. Pure. */
+import type { Node } from './node.js'
+import type { ResolvedServiceSpec } from './service.js'
+
+type Described = Pick<Node, 'description'>
+
+/** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */
+export function driverObstacle(
+  { description }: Described,
+  { driver, container }: ResolvedServiceSpec['task'],
+): string | undefined {
+  const status = description?.driverStatus?.[driver]
+  if (container?.privileged === true && status?.allowsPrivileged === false)
+    return 'privileged containers are not allowed; start the peer with --allow-privileged'
+  return status?.trouble
+}
+
+/** The troubles of all of a node's drivers in one line, or undefined if there are none. */
+export function driverTroubles({ description }: Described): string | undefined {
+  return (
+    Object.values(description?.driverStatus ?? {})
+      .flatMap(({ trouble }) => trouble ?? [])
+      .join('; ') || undefined
+  )
+}

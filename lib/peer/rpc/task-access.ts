@@ -1,0 +1,37 @@
+/** Both ends of `agent.task`, the call by which a manager reaches a task on any node. */
+import * as v from 'valibot'
+import type { Agent } from '../../agent/index.js'
+import { type AskTask, taskAnswerSchema, taskRequestSchema } from '../../api/task-access.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { linked } from './manager-calls.js'
+import { read } from './read-parameters.js'
+
+type OwnAgent = () => Agent | undefined
+
+const callSchema = v.object({ task: v.pipe(v.string(), v.maxLength(255)), request: taskRequestSchema })
+/** The largest answer, stats, has ten fields. */
+const answerValuesMax = 64
+
+export function taskHandler(agent: OwnAgent): RpcHandler {
+  return (value, { signal }) => {
+    const { task, request } = read(callSchema, value)
+    return accessOf(agent).ask(task, request, signal)
+  }
+}
+
+export function taskAsker(self: string, agent: OwnAgent, pool: LinkPool, clock: Clock): AskTask {
+  return async function* (node, task, request, signal) {
+    if (node === self) return yield* accessOf(agent).ask(task, request, signal)
+    await linked(pool, clock, node, signal)
+    for await (const answer of pool.stream(node, 'agent.task', { task, request }, { signal, itemValuesMax: answerValuesMax }))
+      yield read(taskAnswerSchema, answer)
+  }
+}
+
+function accessOf(agent: OwnAgent): Agent['access'] {
+  const access = agent()?.access
+  if (access !== undefined) return access
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', "the task's node is still starting; try again", { what: 'task is not running' })
+}
