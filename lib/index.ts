@@ -49,6 +49,7 @@ export type {
   WatchOptions,
   Why,
 } from './api/index.js'
+export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs } from './api/job-types.js'
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export {
   type Assigned,
@@ -62,6 +63,9 @@ export {
   type UnitEnd,
   type UnitLogLine,
 } from './drivers/index.js'
+export type { HealthCheck } from './model/health.js'
+export type { Schedule, ServiceMode } from './model/mode.js'
+export type { Dependency, PreDeploy } from './model/order.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export {
   type Client,

@@ -10,6 +10,7 @@ import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
 import { follow } from './follow.js'
+import { jobsOver } from './jobs.js'
 import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
 import type {
@@ -118,6 +119,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
   }
   return {
     services,
+    jobs: jobsOver({ caller, clock, services }),
     tasks: {
       get: (ref, o) => call('tasks.get', { ref }, o),
       async list(filter = {}, o) {

@@ -116,6 +116,8 @@ export interface LogRequest {
   readonly service?: string
   readonly task?: string
   readonly follow: boolean
+  /** Ends a followed stream when the job in `service` has ended and all its output was sent. */
+  readonly untilJobEnds?: boolean
   readonly tail?: number
   readonly sinceMs?: number
   readonly streams?: readonly ('stdout' | 'stderr')[]
@@ -264,6 +266,7 @@ const streamSchemas = {
     service: v.optional(ref),
     task: v.optional(ref),
     follow: v.boolean(),
+    untilJobEnds: v.optional(v.boolean()),
     tail: v.optional(count),
     sinceMs: v.optional(v.number()),
     streams: v.optional(v.array(v.picklist(['stdout', 'stderr']))),

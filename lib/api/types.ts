@@ -10,6 +10,7 @@ import type { Availability, NodeDescription, NodeRole, NodeState } from '../mode
 import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
+import type { JobStatus, Jobs } from './job-types.js'
 
 /** Raft index of the last change; opaque, comparable. */
 export type Version = number
@@ -65,6 +66,9 @@ export interface Service extends Meta {
   /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
   readonly running: number
+  readonly job?: JobStatus
+  /** Why the current version has no tasks, or why the job failed. */
+  readonly why?: string
 }
 
 export interface Task extends Meta {
@@ -93,6 +97,8 @@ export interface Task extends Meta {
    * runs.
    */
   readonly away: boolean
+  /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */
+  readonly suspended?: true
 }
 
 export interface Node extends Meta {
@@ -562,6 +568,7 @@ export interface BackupOptions {
 export interface Cluster {
   readonly services: Services
   readonly tasks: Tasks
+  readonly jobs: Jobs
   readonly nodes: Nodes
   readonly secrets: Secrets
   readonly configs: Configs

@@ -18,3 +18,39 @@ export interface HealthCheck {
   /** Time between probes until the task is healthy for the first time. */
   readonly startIntervalMs?: number
 }
+
+export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled'>>
+
+/** The time to become healthy for a check that sets neither `startPeriodMs` nor `retries`. */
+const firstHealthyMs = 60_000
+/** The shortest default start period. Without it, a quick check would kill most programs while they load. */
+const startPeriodLeastMs = 10_000
+/** Time for the node to stop an unhealthy task and report the reason. */
+const reportMs = 15_000
+
+/** Combines the spec's check with the image's, field by field as Docker does. Undefined if nothing is to be probed. */
+export function effectiveHealth(own: HealthCheck | undefined, image: HealthCheck | undefined): HealthCheck | undefined {
+  if (own?.disabled) return undefined
+  if (own?.http || own?.tcp) return own
+  const check = { ...image, ...own }
+  return check.command === undefined ? undefined : check
+}
+
+/** Commands keep Docker's slow defaults, which images rely on. HTTP and TCP probes start no process and can be frequent. */
+export function healthTimes(check: HealthCheck): HealthTimes {
+  const defaultMs = check.http || check.tcp ? 5_000 : 30_000
+  const { intervalMs = defaultMs, timeoutMs = defaultMs, retries = 3, startIntervalMs = Math.min(intervalMs, 1_000) } = check
+  const restMs = check.retries === undefined ? firstHealthyMs - retries * intervalMs : 0
+  const { startPeriodMs = Math.max(startPeriodLeastMs, restMs) } = check
+  return { intervalMs, timeoutMs, retries, startIntervalMs, startPeriodMs }
+}
+
+/** A task that has never been healthy fails this long after its start. */
+export function startAllowanceMs({ startPeriodMs, retries, intervalMs }: HealthTimes): number {
+  return startPeriodMs + retries * intervalMs
+}
+
+/** The time within which the task's node reports the task as healthy or failed. 0 without a check. */
+export function healthDeadlineMs(check: HealthCheck | undefined): number {
+  return check === undefined || check.disabled ? 0 : startAllowanceMs(healthTimes(check)) + reportMs
+}

@@ -56,6 +56,18 @@ export function refuseModeChange(was: ServiceSpec, spec: ServiceSpec): void {
   throw invalid('mode', `${was.name} is a ${from} service and cannot become ${to}; remove it and create it again`, to)
 }
 
+/** Scaling a job sets its completions, as in Swarm. */
+export function scaledMode({ name, mode }: ServiceSpec, replicas: number): ServiceMode {
+  if (typeof mode === 'string' || mode?.job === 'global') {
+    throw invalid(
+      'mode',
+      `${name} is global and runs one task on each node; change its constraints instead of scaling it`,
+      replicas,
+    )
+  }
+  return mode?.job === undefined ? { replicas } : { ...mode, job: { ...mode.job, completions: replicas } }
+}
+
 export function resolveMode(mode: ServiceMode = { replicas: 1 }): ResolvedMode {
   if (typeof mode === 'string') return { replicas: 0, isGlobal: true }
   if (mode.job === undefined) return { replicas: mode.replicas }

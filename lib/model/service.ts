@@ -24,6 +24,8 @@ export interface TaskTemplate {
   /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
   readonly command?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  /** The input of a job, given to its tasks as `SKEIN_PAYLOAD`. Unlike in `env`, templates are not filled in. */
+  readonly payload?: string
   /** The absolute working directory on the task's node. */
   readonly workingDir?: string
   /** Signal that asks the task to stop. Default: the image's STOPSIGNAL, or else 'SIGTERM'. */
@@ -118,6 +120,7 @@ export interface ResolvedServiceSpec {
     readonly ports?: readonly TaskPort[]
     readonly command: readonly string[]
     readonly env: Readonly<Record<string, string>>
+    readonly payload?: string
     readonly workingDir: string | undefined
     readonly stopSignal: string
     /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */

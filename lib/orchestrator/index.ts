@@ -8,7 +8,12 @@
  */
 export { planEnforcement } from './enforcer.js'
 export { fencedAfterMs, type Silence } from './fencing.js'
+export { type Gate, gateOf } from './gate.js'
+export { desiredOf, isSuspended } from './global.js'
 export { heldUpdate } from './held-update.js'
+export { planJobRuns } from './jobs/plan-runs.js'
+export { preDeployJobOf } from './jobs/pre-deploy.js'
+export { outcomeOf, runOf } from './jobs/run.js'
 export { newTry } from './new-try.js'
 export { type Plan, type Planner, type PlanStep, runPlanner } from './plan.js'
 export { missedForMs, planReaping } from './reaper.js'

@@ -214,6 +214,9 @@ class RunningPeer implements Peer {
   get endpoints(): Endpoints {
     return this.#theGossip().endpoints
   }
+  get jobs() {
+    return this.#api.jobs
+  }
   get kv() {
     return this.#api.kv
   }

@@ -222,6 +222,11 @@ export function fakeCluster(state: FakeState): Cluster {
         return listOf(state.endpoints.filter(({ service }) => service === id))
       },
     },
+    jobs: {
+      run() {
+        throw new Error('test/system/jobs.test.ts runs jobs on a real cluster')
+      },
+    },
     tasks: {
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
       stats: () => Promise.reject(new Error('the fake cluster measures nothing')),

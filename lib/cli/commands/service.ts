@@ -13,6 +13,7 @@ import type { Session } from '../session.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
 import { createService } from './service-create.js'
+import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
@@ -34,6 +35,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   addSharedOptions(update.option('--detach', 'do not wait until it runs'))
     .addHelpText('after', replaceHelp)
     .action(act(updateService))
+  addServiceRun(service, act)
   add('ls', 'list the services').action(act(list))
   add('ps <service>', 'list its tasks, newest attempt first').action(act(ps))
   add('inspect <service>', 'everything about one service, as JSON').action(act(inspect))
@@ -60,12 +62,24 @@ export const serviceColumns: readonly Column<Service>[] = [
   { head: 'NAME', text: ({ name }) => name },
   {
     head: 'REPLICAS',
-    text: ({ running, desired }) => `${running === desired ? '✔' : '○'} ${running}/${desired}`,
-    tone: ({ running, desired }) => (running === desired ? 'good' : 'waiting'),
+    text: (service) => `${marks[toneOf(service)]} ${countText(service)}`,
+    tone: toneOf,
   },
   { head: 'DRIVER', text: ({ spec }) => spec.task.driver ?? 'process' },
   { head: 'COMMAND', text: ({ spec }) => (spec.task.command ?? []).join(' ') },
 ]
+
+const marks = { good: '✔', waiting: '○', bad: '✖' } as const
+
+function toneOf({ running, desired, job }: Service): keyof typeof marks {
+  if (job?.state === 'failed') return 'bad'
+  return (job === undefined ? running === desired : job.state !== 'running') ? 'good' : 'waiting'
+}
+
+function countText({ running, desired, job, spec: { mode } }: Service): string {
+  if (job === undefined) return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}`
+  return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron})` : ''}`
+}
 
 async function list(session: Session): Promise<ExitCode> {
   const services = await (await session.cluster()).services.list({}, session.call)
@@ -75,7 +89,8 @@ async function list(session: Session): Promise<ExitCode> {
 
 async function ps(session: Session, ref: string): Promise<ExitCode> {
   const cluster = await session.cluster()
-  const { id } = await cluster.services.get(ref, session.call)
+  const { id, name, why } = await cluster.services.get(ref, session.call)
+  if (why !== undefined) session.output.say(`${name}: ${why}`)
   const tasks = await cluster.tasks.list({ service: id }, session.call)
   session.output.list({ ...tasks, items: inSlotOrder(tasks.items) }, taskColumns(session.world.clock.wallMs()), (task) => task.id)
   return exitCodes.done

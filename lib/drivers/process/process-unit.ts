@@ -4,10 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { LogOptions, Unit, UnitEnd, UnitLogLine } from '../driver.js'
+import type { ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
 import type { ReadyCommand } from './command.js'
+import { execBeside, execRefusal } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
 import { explained } from './spawn-failure.js'
@@ -121,6 +122,11 @@ export class ProcessUnit implements Unit {
 
   logs(options: LogOptions): AsyncIterable<UnitLogLine> {
     return this.#log.read(options)
+  }
+
+  async exec(command: readonly string[], options: ExecOptions): Promise<number> {
+    if (this.#state !== 'started' || this.#hasExited) throw execRefusal('the task does not run')
+    return await execBeside({ cwd: this.#command.workingDir, env: this.#env }, command, options)
   }
 
   /** A second call may only shorten the grace. */

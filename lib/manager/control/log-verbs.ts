@@ -1,10 +1,12 @@
 /** The `logs` stream: finds the requested tasks and merges their output. */
+
 import type { ControlStreams } from '../../api/control.js'
 import type { LogLine } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
 import { resolveService, resolveTask } from '../../store/index.js'
 import { mergeLogs } from './logs.js'
+import { presentMode } from './present-mode.js'
 import type { ControlWorld } from './world.js'
 
 export async function* logs(
@@ -14,7 +16,11 @@ export async function* logs(
 ): AsyncGenerator<LogLine> {
   const { store, agentLogs } = world
   const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
-  yield* mergeLogs({ store, tasks: logTasks(world, request), open }, request, signal)
+  const isComplete = (): boolean => {
+    const job = store.view().service(request.service ?? '')
+    return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
+  }
+  yield* mergeLogs({ store, tasks: logTasks(world, request), open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */

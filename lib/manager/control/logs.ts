@@ -12,6 +12,8 @@ export interface LogSources {
   readonly store: Pick<Store, 'view' | 'onChange'>
   /** The tasks that currently match the request. */
   tasks(): readonly Task[]
+  /** Ends a followed stream: true once no further task will come. */
+  isComplete?(): boolean
   open(task: string, node: string, signal: AbortSignal): AsyncIterable<Line>
 }
 
@@ -61,7 +63,7 @@ export async function* mergeLogs(
         const hasChanged = sources.tasks().some(({ handle, version }) => handle === task.handle && version !== task.version)
         if (hasChanged && request.follow) openNew()
       }
-      if (open === 0 && !request.follow) lines.end()
+      if (open === 0 && (!request.follow || sources.isComplete?.())) lines.end()
     }
   }
   const openNew = (): void => {
@@ -71,6 +73,7 @@ export async function* mergeLogs(
       open++
       void pump(task, task.node) // never rejects: its errors become lines
     }
+    if (open === 0 && sources.isComplete?.()) lines.end()
   }
   const unsubscribe = request.follow ? sources.store.onChange(openNew) : () => undefined
   stop.signal.addEventListener('abort', () => lines.end(), { once: true })

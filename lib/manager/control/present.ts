@@ -6,8 +6,9 @@ import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/task.js'
-import { heldUpdate, isAway, isNodeAway } from '../../orchestrator/index.js'
+import { heldUpdate, isAway, isNodeAway, isSuspended } from '../../orchestrator/index.js'
 import type { KeyValue, View } from '../../store/view.js'
+import { presentMode } from './present-mode.js'
 
 /** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
 export interface LiveFacts {
@@ -35,7 +36,7 @@ export function presentService(view: View, service: ServiceRecord): Service {
     ...(ports && { ports }),
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
-    desired: service.spec.mode?.replicas ?? 1,
+    ...presentMode(view, service),
     running,
   }
 }
@@ -64,6 +65,7 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     exhausted: end === 'exhausted',
     finished: end === 'finished',
     away: isAway(view, task) || isLeftBehind(view, task),
+    ...(isSuspended(view, task) && { suspended: true }),
   }
 }
 

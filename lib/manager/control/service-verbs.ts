@@ -5,9 +5,10 @@ import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Endpoint, List, Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
+import { scaledMode } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
-import { newTry } from '../../orchestrator/index.js'
+import { newTry, preDeployJobOf } from '../../orchestrator/index.js'
 import { resolveService, transact } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import { byName, fits } from './filter.js'
@@ -58,11 +59,19 @@ export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWor
     },
     'services.scale': async ({ ref, replicas }, head) => {
       const { id } = resolveService(view(), ref)
-      await changeSpec(store, id, (spec) => ({ ...spec, mode: { replicas } }), head)
+      await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), head)
       return shown(id)
     },
     'services.remove': async ({ ref }, head) =>
-      await once(head, () => submit([{ op: 'service.remove', id: resolveService(view(), ref).id }], head)),
+      await once(head, () => {
+        const service = resolveService(view(), ref)
+        // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
+        const job = preDeployJobOf(view(), service)
+        return submit(
+          (job ? [service, job] : [service]).map(({ id }) => ({ op: 'service.remove', id })),
+          head,
+        )
+      }),
     'services.endpoints': async ({ ref }) => list(endpoints(resolveService(view(), ref).id)),
   }
 }

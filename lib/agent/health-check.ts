@@ -1,0 +1,61 @@
+/** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
+import type { Clock } from '../base/clock.js'
+import { isSkeinError } from '../base/errors.js'
+import type { Unit, UnitEnd } from '../drivers/driver.js'
+import { type HealthCheck, healthTimes } from '../model/health.js'
+import { type ProbeTarget, probe } from './health-probe.js'
+import { type Health, healthAfter, probeDelayMs } from './health-rules.js'
+import { pauseOrThrow, within } from './waits.js'
+
+export interface HealthWatch extends ProbeTarget {
+  readonly unit: Unit
+  readonly check: HealthCheck
+  readonly clock: Clock
+  /** Called when a running task begins or ceases to fail its probes. */
+  readonly onChange: (fault: string | undefined) => void
+}
+
+export type HealthResult =
+  | Extract<Health, { state: 'healthy' | 'unhealthy' }>
+  | { readonly state: 'ended'; readonly end: UnitEnd }
+
+/**
+ * Probes until the task is unhealthy or has ended. A watch that begins at `starting` also ends at the first probe that passes.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
+export async function watchHealth(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
+  const over = new AbortController()
+  try {
+    const ended = watch.unit.wait().then((end) => ({ state: 'ended', end }) as const)
+    return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
+  } finally {
+    over.abort()
+  }
+}
+
+async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
+  const { clock, check, onChange } = watch
+  const times = healthTimes(check)
+  const beganMs = clock.now()
+  let was: Health = { state: from }
+  for (;;) {
+    await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
+    const fault = await probeWithin(watch, times.timeoutMs, signal)
+    const health = healthAfter(was, fault, clock.now() - beganMs, times)
+    if (from === 'healthy' && health.state !== was.state) onChange(fault)
+    if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
+    was = health
+  }
+}
+
+async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {
+  const over = new AbortController()
+  try {
+    return await within(watch.clock, timeoutMs, probe(watch.check, watch, over.signal), signal, 'health probe')
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return `no answer within ${timeoutMs} ms`
+    throw error
+  } finally {
+    over.abort()
+  }
+}

@@ -1,0 +1,82 @@
+/** Carries out one probe: a command in the task's environment, an HTTP request, or a TCP connection. */
+import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
+import { connect } from 'node:net'
+import { messageOf } from '../base/errors.js'
+import type { Unit } from '../drivers/driver.js'
+import type { HealthCheck } from '../model/health.js'
+import type { TaskPort } from '../model/port.js'
+
+export interface ProbeTarget {
+  readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>
+  /** The task's ports, each with the `target` that the task was given. */
+  readonly ports: readonly TaskPort[]
+}
+
+interface Address {
+  readonly host: string
+  readonly port: number
+}
+
+/** This much of the end of a failed command's output goes into the task's message. */
+const outputBytesMax = 400
+
+/** Resolves with the reason if the probe fails, or with undefined if it passes. Never rejects. */
+export async function probe(
+  { command, http, tcp }: HealthCheck,
+  target: ProbeTarget,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    if (command !== undefined) return await probeCommand(command, target, signal)
+    const address = addressOf((http ?? tcp)?.port, target)
+    return await (http === undefined ? probeTcp(address, signal) : probeHttp(address, http.path, signal))
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+async function probeCommand(command: readonly string[], { unit }: ProbeTarget, signal: AbortSignal): Promise<string | undefined> {
+  if (unit.exec === undefined) return "the task's driver runs no commands; use an http or tcp check"
+  let output = Buffer.alloc(0)
+  const onOutput = (_stream: string, data: Uint8Array): void => {
+    output = Buffer.concat([output, data]).subarray(-outputBytesMax)
+  }
+  const code = await unit.exec(command, { signal, onOutput })
+  if (code === 0) return undefined
+  const text = output
+    .toString()
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+  return `the health command exited with code ${code}${text === '' ? '' : ` (${text})`}`
+}
+
+function addressOf(given: number | string | undefined, { unit, ports }: ProbeTarget): Address {
+  const listed = ports.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
+  const port = typeof given === 'number' ? given : listed?.target
+  if (port === undefined) throw new Error('the task has no port to probe')
+  const forwarded = unit.forwardedPorts?.[`${port}/tcp`]
+  return forwarded === undefined ? { host: unit.host ?? '127.0.0.1', port } : { host: '127.0.0.1', port: forwarded }
+}
+
+async function probeTcp(address: Address, signal: AbortSignal): Promise<undefined> {
+  const socket = connect(address)
+  try {
+    await once(socket, 'connect', { signal })
+  } finally {
+    socket.destroy()
+  }
+}
+
+/** A redirect passes and is not followed, because it could lead away from the task. The body is not read. */
+async function probeHttp(address: Address, path: string, signal: AbortSignal): Promise<string | undefined> {
+  const { get } = await import('node:http')
+  const request = get({ ...address, path, agent: false, headers: { 'user-agent': 'skein-health' } })
+  request.on('error', () => {}) // destroying an unanswered request raises an error after the probe has ended
+  try {
+    const [{ statusCode = 0 }] = (await once(request, 'response', { signal })) as [IncomingMessage]
+    return statusCode >= 200 && statusCode < 400 ? undefined : `GET ${path} answered ${statusCode}`
+  } finally {
+    request.destroy()
+  }
+}

@@ -1,0 +1,33 @@
+/** Decides a task's health from the results of its probes, and when to probe next. Pure. */
+import { type HealthTimes, startAllowanceMs } from '../model/health.js'
+
+export type Health =
+  /** No probe has passed yet. */
+  | { readonly state: 'starting' }
+  | { readonly state: 'healthy' }
+  /** The task gets no new connections, but may recover. */
+  | { readonly state: 'failing'; readonly failures: number }
+  /** The task must be replaced. */
+  | { readonly state: 'unhealthy'; readonly why: string }
+
+const firstDelayMs = 50
+
+/** @param fault Why the probe failed, or undefined if it passed. */
+export function healthAfter(was: Health, fault: string | undefined, ageMs: number, times: HealthTimes): Health {
+  if (fault === undefined) return { state: 'healthy' }
+  if (was.state === 'starting') {
+    // Time counts instead of probes, so that the quick probes at the start do not use up the retries.
+    const allowedMs = startAllowanceMs(times)
+    if (ageMs < allowedMs) return was
+    const why = `not healthy within ${allowedMs} ms: ${fault}; a slow start needs a longer task.health.startPeriodMs`
+    return { state: 'unhealthy', why }
+  }
+  const failures = was.state === 'failing' ? was.failures + 1 : 1
+  if (failures < times.retries) return { state: 'failing', failures }
+  return { state: 'unhealthy', why: `unhealthy after ${failures} failed ${failures === 1 ? 'probe' : 'probes'}: ${fault}` }
+}
+
+/** At the start the delay grows with the task's age, so that a quick program is found healthy quickly. */
+export function probeDelayMs({ state }: Health, ageMs: number, { intervalMs, startIntervalMs }: HealthTimes): number {
+  return state === 'starting' ? Math.min(startIntervalMs, Math.max(firstDelayMs, ageMs / 2)) : intervalMs
+}

@@ -1,0 +1,53 @@
+/** Runs a command beside a task's process, with the task's environment and working directory. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { constants } from 'node:os'
+import { pipeline } from 'node:stream/promises'
+import { abortable } from '../../base/abort.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { ExecOptions } from '../driver.js'
+
+/**
+ * Resolves with the exit code. The command gets a process group of its own, which is killed when the command exits or is aborted.
+ * `env` carries the task's mark, so the command also ends with the task or its peer.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
+ */
+export async function execBeside(
+  { cwd, env }: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
+  [file = '', ...args]: readonly string[],
+  { signal, onOutput, input, terminal }: ExecOptions,
+): Promise<number> {
+  if (terminal !== undefined) throw execRefusal('only a container offers a terminal; run the command without one')
+  const child = spawn(file, args, { cwd, env, detached: true })
+  await once(child, 'spawn').catch((error: unknown) => {
+    throw execRefusal(`cannot run ${file}: ${messageOf(error)}`)
+  })
+  const exited = once(child, 'exit').then(() => killGroup(child.pid as number))
+  const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
+    for await (const data of child[stream]) await onOutput?.(stream, data as Uint8Array)
+  }
+  pipeline(bytesOf(input), child.stdin).catch(() => {}) // a command need not read its input
+  try {
+    await abortable(Promise.all([exited, copy('stdout'), copy('stderr')]), signal, 'exec')
+    return child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL']
+  } finally {
+    if (child.exitCode === null && child.signalCode === null) killGroup(child.pid as number)
+    for (const pipe of child.stdio) pipe?.destroy()
+  }
+}
+
+export function execRefusal(words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec' })
+}
+
+async function* bytesOf(input: ExecOptions['input']): AsyncGenerator<Uint8Array> {
+  for await (const item of input ?? []) if (item instanceof Uint8Array) yield item
+}
+
+function killGroup(group: number): void {
+  try {
+    process.kill(-group, 'SIGKILL')
+  } catch {
+    // The group is already empty.
+  }
+}
