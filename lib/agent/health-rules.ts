@@ -1,5 +1,7 @@
 /** Decides a task's health from the results of its probes, and when to probe next. Pure. */
+import type { UnitEnd } from '../drivers/driver.js'
 import { type HealthTimes, startAllowanceMs } from '../model/health.js'
+import { engineLostMessage } from '../model/outliving.js'
 
 export type Health =
   /** No probe has passed yet. */
@@ -25,6 +27,11 @@ export function healthAfter(was: Health, fault: string | undefined, ageMs: numbe
   const failures = was.state === 'failing' ? was.failures + 1 : 1
   if (failures < times.retries) return { state: 'failing', failures }
   return { state: 'unhealthy', why: `unhealthy after ${failures} failed ${failures === 1 ? 'probe' : 'probes'}: ${fault}` }
+}
+
+/** The message of a task that ended before its first probe passed. A lost engine keeps its message, which planners recognise. */
+export function endedUnhealthyText({ code, why = `exited with code ${code}` }: UnitEnd): string {
+  return why === engineLostMessage ? why : `${why} before it was healthy`
 }
 
 /** At the start the delay grows with the task's age, so that a quick program is found healthy quickly. */

@@ -51,6 +51,8 @@ export function next(observed: TaskState, desired: DesiredState, hasUnit: boolea
 export type Outcome =
   | { readonly type: 'prepared' }
   | { readonly type: 'started' }
+  /** The unit was stopped because it failed its health check. */
+  | { readonly type: 'unhealthy'; readonly why: string }
   | { readonly type: 'ended'; readonly code: number; readonly why?: string }
   | { readonly type: 'stopped'; readonly code?: number; readonly why?: string }
   | { readonly type: 'refused'; readonly why: string }
@@ -91,6 +93,8 @@ function observation(observed: TaskState, outcome: Outcome): Observation {
       return { state: 'ready', message: 'prepared' }
     case 'started':
       return { state: 'running', message: 'started' }
+    case 'unhealthy':
+      return { state: 'failed', message: outcome.why }
     case 'ended':
       return {
         state: outcome.code === 0 ? 'complete' : 'failed',

@@ -9,7 +9,10 @@ import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
+import { effectiveHealth } from '../model/health.js'
 import { type DesiredState, isTerminal } from '../model/task.js'
+import { type HealthResult, watchHealth } from './health-check.js'
+import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
@@ -30,6 +33,8 @@ export interface TaskRunnerOptions {
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
   /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
+  /** Called when `isUnhealthy` changes. */
+  readonly healthChanged: () => void
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
   readonly clock: Clock
@@ -82,6 +87,9 @@ export class TaskRunner {
   #desireChanged: Deferred<void> = deferred()
   #halted: string | undefined
   #fenced: string | undefined
+  /** Why the health check gave up on the task. */
+  #failedHealth: string | undefined
+  #isUnhealthy = false
   #ended: Promise<void> | undefined
 
   constructor(options: TaskRunnerOptions) {
@@ -103,6 +111,11 @@ export class TaskRunner {
 
   get report(): TaskReport {
     return this.#report
+  }
+
+  /** True while the running task fails its health probes. */
+  get isUnhealthy(): boolean {
+    return this.#isUnhealthy
   }
 
   /** Resolves when the task has ended, or after `leave`. Rejects if a state could not be stored. */
@@ -191,7 +204,7 @@ export class TaskRunner {
 
   async #run(): Promise<void> {
     while (!this.#leaving.signal.aborted) {
-      const isOurs = this.#halted !== undefined || this.#fenced !== undefined
+      const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
       const desired = isOurs ? laterDesired(this.#desired, 'shutdown') : this.#desired
       const act = next(this.#report.state, desired, this.#unit !== undefined)
       switch (act.type) {
@@ -243,8 +256,13 @@ export class TaskRunner {
     const { signal } = this.#stopWanted
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
-      await abortable(this.#unit.start(signal), signal, 'start')
-      return { type: 'started' }
+      // A recovered unit already runs.
+      if (this.#options.unit === undefined) await abortable(this.#unit.start(signal), signal, 'start')
+      const health = await this.#watchHealth(this.#unit, 'starting')
+      if (health?.state === 'unhealthy') return undefined
+      if (health?.state !== 'ended') return { type: 'started' }
+      const end = endOf(health.end)
+      return (await this.#endsWithPeer(end)) ? undefined : { type: 'ended', code: end.code, why: endedUnhealthyText(end) }
     } catch (error) {
       return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
     }
@@ -254,12 +272,32 @@ export class TaskRunner {
     const { signal } = this.#stopWanted
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }
     } catch (error) {
       return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
     }
+  }
+
+  /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
+  async #watchHealth(unit: Unit, from: 'starting' | 'healthy'): Promise<HealthResult | undefined> {
+    const { task, node, clock, logger, healthChanged } = this.#options
+    const check = effectiveHealth(task.spec.health, unit.imageHealth)
+    if (check === undefined) return undefined
+    const onChange = (fault: string | undefined): void => {
+      if (fault !== undefined) logger.warn({ task: task.id, why: fault }, 'a task failed a health probe')
+      this.#isUnhealthy = fault !== undefined
+      healthChanged()
+    }
+    const result = await watchHealth(
+      { unit, ports: assignedOf(this.task, node).spec.ports ?? [], check, clock, onChange },
+      from,
+      this.#stopWanted.signal,
+    )
+    if (result.state === 'unhealthy') this.#failedHealth = result.why
+    return result
   }
 
   /** Whether the task ended because this peer shuts down. Such a task counts as stopped, not as failed or complete. */
@@ -307,6 +345,7 @@ export class TaskRunner {
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaving.abort()
+    if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
     const localReason = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
     if (localReason !== undefined && stuck !== undefined) {
       return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })

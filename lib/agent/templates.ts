@@ -16,5 +16,6 @@ export function filledSpec({ id, service, serviceName, slot, spec }: AssignedTas
     'Task.Name': spec.image === undefined ? `${serviceName}.${slot}` : `${serviceName}.${slot}.${id}`,
     'Task.Slot': String(slot),
   }
-  return fillTask(spec, (text) => fillTemplates(text, facts))
+  const filled = fillTask(spec, (text) => fillTemplates(text, facts))
+  return spec.payload === undefined ? filled : { ...filled, env: { ...filled.env, SKEIN_PAYLOAD: spec.payload } }
 }

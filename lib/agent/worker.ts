@@ -6,6 +6,7 @@ import type { Moment } from '../base/moment.js'
 import type { Random } from '../base/random.js'
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
+import { effectiveHealth } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
 import { addResources, noResources, type Resources } from '../model/resources.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
@@ -83,7 +84,7 @@ export class Worker {
     await this.#findKept()
     // The worker was stopped meanwhile. Nothing would stop a task that started now.
     if (this.#closing) return
-    const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.has(row.task.id)) }))
+    const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
     await inTurns(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
@@ -335,6 +336,7 @@ export class Worker {
       driver: (name) => drivers.get(name),
       payloads: (task, signal) => this.#gather(task, signal),
       ending: this.#ending.signal,
+      healthChanged: () => this.#saw(runner),
       record: (report) => this.#record(runner.task, report),
       clock,
       random,
@@ -372,8 +374,8 @@ export class Worker {
     this.#begin(again, report, undefined)
   }
 
-  #saw({ task, report }: TaskRunner): void {
-    this.#options.witness?.saw(task, report)
+  #saw({ task, report, isUnhealthy }: TaskRunner): void {
+    this.#options.witness?.saw(task, isUnhealthy ? { ...report, isUnhealthy } : report)
   }
 
   /** Never rejects. */
@@ -420,9 +422,11 @@ function mayRun({ state }: TaskReport): boolean {
  * A task's report after a restart; the same object if nothing changed. A task that ran and is gone counts as a failed attempt,
  * because it may have crashed the peer.
  */
-function afterRestart({ task, report }: TaskRow, isRecovered: boolean): TaskReport {
+function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskReport {
   if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
   if (!mayRun(report)) return report
-  if (isRecovered) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
+  // A recovered task that was never healthy must still pass its check.
+  if (unit && effectiveHealth(task.spec.health, unit.imageHealth)) return report
+  if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
   return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }
 }

@@ -1,4 +1,5 @@
 /** Waits for several goals at once, using a single watch. `outlook` evaluates each reading of the tasks. */
+
 import { nanoid } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
@@ -15,6 +16,7 @@ import {
   trialLeftMs,
   trialMs,
 } from './outlook.js'
+import { isJobAtWork, jobFailure, outlookInMode } from './outlook-modes.js'
 import { readTasks, readTasksOfRemoved } from './read-tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress, Task } from './types.js'
 
@@ -213,13 +215,14 @@ class GoalTracker {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = service.id
     const { items, stale, atMs } = await readTasks(this.#caller, { service: service.id }, this.#head)
-    const outlook = outlookOfService(service, items)
+    const outlook = outlookInMode(service, items, outlookOfService)
+    if (isJobAtWork(service, items)) this.#advancedMs = this.#clock.now()
     const { exhausted, progress } = outlook
     return {
       outlook,
       isStale: stale,
       leaderMs: atMs,
-      failure: exhausted && exhaustedError(service, exhausted),
+      failure: exhausted ? exhaustedError(service, exhausted) : jobFailure(service),
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
     }

@@ -88,6 +88,7 @@ export function notConvergedText(
     `${service.name}: ${running} of ${desired} run what was asked for after ${timeoutMs} ms` +
     (older.length === 0 ? '' : `, and ${older.length} the version before`) +
     (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
+    (service.why === undefined ? '' : `; ${service.why}`) +
     (kept === undefined ? '' : `; ${kept.name} is ${kept.why}`) +
     (waiting === undefined ? '' : `; slot ${waiting.slot} is ${waiting.state}: ${waiting.why}`) +
     (failed === undefined ? '' : failureText(failed, waiting?.why)) +
