@@ -1,7 +1,7 @@
 /** Decides a task's health from the results of its probes, and when to probe next. Pure. */
 import type { UnitEnd } from '../drivers/driver.js'
 import { type HealthTimes, startAllowanceMs } from '../model/health.js'
-import { engineLostMessage } from '../model/outliving.js'
+import { engineLostMessage } from '../model/task.js'
 
 export type Health =
   /** No probe has passed yet. */
