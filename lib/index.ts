@@ -66,6 +66,7 @@ export {
 export type { HealthCheck } from './model/health.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
 export type { Dependency, PreDeploy } from './model/order.js'
+export type { Port, ResolvedPort } from './model/port.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export {
   type Client,

@@ -17,9 +17,10 @@ const entries = {
   testing: 'lib/testing/index.ts',
   cli: 'lib/cli/main.ts',
   'peer-process': 'lib/cli/demo/peer-process.ts',
+  'skein-proxy': 'lib/ingress/skein-proxy.ts',
   janitor: 'lib/cli/demo/janitor.ts',
 }
-const programs = new Set(['cli', 'peer-process', 'janitor'])
+const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'janitor'])
 
 /**
  * CommonJS packages, and how their used parts are exported. `require` bypasses Node's module loader and saves a quarter of the

@@ -32,6 +32,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   orchestrator: ['base', 'model', 'store', 'scheduler'],
   dispatcher: ['base', 'model', 'store', 'api', 'overlay/transport'],
   agent: ['base', 'model', 'wire', 'storage', 'api', 'drivers', 'overlay/transport'],
+  discovery: ['base', 'model'],
+  ingress: ['base', 'model', 'wire', 'discovery', 'api', 'drivers', 'agent', 'overlay/transport'],
   manager: [
     'base',
     'drivers',

@@ -16,6 +16,7 @@ import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
 import { TaskDb } from './task-db.js'
+import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import { pauseOrThrow, within } from './waits.js'
 import { type Reserved, Worker } from './worker.js'
@@ -49,6 +50,8 @@ export interface AgentOptions {
   readonly rows?: ReportSink
   /** Is notified of every change to a task on this node. */
   readonly witness?: TaskWitness
+  /** Without it, tasks get no ports and are stopped without a drain. */
+  readonly traffic?: TaskTraffic | undefined
   /** Called whenever the leader sends the addresses of the managers. */
   readonly onManagers?: (managers: readonly ManagerAddress[]) => void
 }
@@ -110,6 +113,7 @@ export class Agent implements AsyncDisposable {
       db: this.#db,
       reporter: this.#reporter,
       witness: options.witness,
+      traffic: options.traffic,
       clock: options.clock,
       random: options.random,
       logger: this.#logger,

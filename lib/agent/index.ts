@@ -6,4 +6,5 @@
  * @module
  */
 export { Agent, type AgentLink, type AgentOptions, type AgentStopOptions } from './agent.js'
+export type { TaskTraffic } from './task-traffic.js'
 export type { TaskWitness } from './task-witness.js'

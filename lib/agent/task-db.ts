@@ -212,6 +212,7 @@ const assignedTask: Reader<AssignedTask> = object({
   slot: natural,
   desired: oneOf('ready', 'running', 'shutdown', 'remove'),
   spec: taskSpec,
+  ownPorts: optional(array(natural)),
 })
 
 const taskReport: Reader<TaskReport> = object({

@@ -14,6 +14,7 @@ import { type DesiredState, isTerminal } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
+import { type TaskTraffic, withOwnPorts } from './task-traffic.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
 
@@ -37,6 +38,7 @@ export interface TaskRunnerOptions {
   readonly healthChanged: () => void
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
+  readonly traffic?: TaskTraffic | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -80,11 +82,15 @@ export class TaskRunner {
   readonly #leaving = new AbortController()
   /** Fires when a stopping agent has waited long enough for the driver. */
   readonly #overdue = new AbortController()
+  /** Ends the drain early. A fenced task must stop on time, whatever connections it has. */
+  readonly #hurry = new AbortController()
   readonly #prepared = deferred()
   #report: TaskReport
   #desired: DesiredState
   #unit: Unit | undefined
   #desireChanged: Deferred<void> = deferred()
+  #ownPorts: AssignedTask['ownPorts']
+  #drained: Promise<void> | undefined
   #halted: string | undefined
   #fenced: string | undefined
   /** Why the health check gave up on the task. */
@@ -102,7 +108,7 @@ export class TaskRunner {
 
   /** The assignment with the current desired state. */
   get task(): AssignedTask {
-    return { ...this.#options.task, desired: this.#desired }
+    return { ...this.#options.task, desired: this.#desired, ...(this.#ownPorts && { ownPorts: this.#ownPorts }) }
   }
 
   get unit(): Unit | undefined {
@@ -137,6 +143,7 @@ export class TaskRunner {
   /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
   async halt(why: string): Promise<void> {
     this.#halted ??= why
+    if (this.#beginDrain()) await this.#drained
     const { clock, task } = this.#options
     const cancel = clock.after(task.spec.stopGraceMs + haltExtraMs, () => this.#overdue.abort())
     try {
@@ -149,6 +156,7 @@ export class TaskRunner {
   /** Stops a self-fencing task permanently, by this node's own decision. */
   async fence(why: string): Promise<void> {
     this.#fenced ??= why
+    this.#hurry.abort()
     await this.#stopNow()
   }
 
@@ -172,6 +180,7 @@ export class TaskRunner {
   /** Ends the loop and leaves the unit as it is. */
   async leave(): Promise<void> {
     this.#leaving.abort()
+    this.#hurry.abort()
     this.#stopWanted.abort()
     this.#wake()
     await this.run()
@@ -227,6 +236,7 @@ export class TaskRunner {
           await this.#desireChanged.promise
           break
         case 'end':
+          this.#options.traffic?.close(this.#report.id)
           this.#prepared.resolve()
           return
         default:
@@ -242,7 +252,8 @@ export class TaskRunner {
     try {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
-      work = driver.prepare(assignedOf(task, node, await this.#options.payloads(task, signal)), signal)
+      if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
+      work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
       return { type: 'prepared' }
     } catch (error) {
@@ -272,6 +283,7 @@ export class TaskRunner {
     const { signal } = this.#stopWanted
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
+      if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
       if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
@@ -311,10 +323,18 @@ export class TaskRunner {
     return true
   }
 
+  /** Takes the task out of the traffic, once. Returns whether there is a drain to wait for. */
+  #beginDrain(): boolean {
+    this.#drained ??= this.#options.traffic?.drain(this.#report.id, this.#hurry.signal)
+    return this.#drained !== undefined
+  }
+
   /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
   async #stop(): Promise<Stopped> {
     const unit = this.#unit
     if (unit === undefined) return { type: 'never-began' }
+    if (this.#beginDrain()) await this.#drained
+    if (this.#drained !== undefined && this.#leaving.signal.aborted) return { type: 'left' }
     const { clock, random, logger, task } = this.#options
     const signal = AbortSignal.any([this.#leaving.signal, this.#overdue.signal])
     for (let attempt = 0; ; attempt++) {
@@ -409,5 +429,6 @@ export function assignedOf(
   { secrets, configs }: TaskPayloads = { secrets: new Map(), configs: new Map() },
 ): Assigned {
   const { id, service, serviceName, slot } = task
-  return { id, service, serviceName, slot: String(slot), spec: filledSpec(task, node), secrets, configs }
+  const spec = withOwnPorts(filledSpec(task, node), task.ownPorts)
+  return { id, service, serviceName, slot: String(slot), spec, secrets, configs }
 }

@@ -9,6 +9,7 @@ import type { DriverRegistry } from '../drivers/registry.js'
 import { effectiveHealth } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
 import { addResources, noResources, type Resources } from '../model/resources.js'
+import { noRoutes } from '../model/service-route.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
 import { PayloadVault } from './payload-vault.js'
@@ -16,6 +17,7 @@ import type { Reporter } from './reporter.js'
 import type { TaskDb, TaskRow } from './task-db.js'
 import { isStopWanted } from './task-machine.js'
 import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
+import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import { inTurns } from './turns.js'
 import { within } from './waits.js'
@@ -27,6 +29,7 @@ export interface WorkerOptions {
   readonly db: TaskDb
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
+  readonly traffic?: TaskTraffic | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -136,7 +139,8 @@ export class Worker {
   async apply(assignments: Assignments): Promise<void> {
     if (this.#closing) return
     this.#applyPayloads(assignments)
-    const { type, set, remove } = assignments
+    const { type, set, remove, routes = type === 'complete' ? noRoutes : undefined } = assignments
+    if (routes !== undefined) this.#options.traffic?.setRoutes(routes)
     await inTurns(set, (some) => this.#assign(some))
     if (this.#closing) return
     if (type === 'complete') {
@@ -335,6 +339,7 @@ export class Worker {
       kept: this.#kept.get(task.id),
       driver: (name) => drivers.get(name),
       payloads: (task, signal) => this.#gather(task, signal),
+      traffic: this.#options.traffic,
       ending: this.#ending.signal,
       healthChanged: () => this.#saw(runner),
       record: (report) => this.#record(runner.task, report),

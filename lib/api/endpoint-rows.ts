@@ -1,6 +1,7 @@
 /** Gossip rows with the addresses of tasks. Only a task's node writes its row. Each network has its own gossip scope. */
 import { parseHostPort } from '../base/host-port.js'
 import type { NetworkRef } from '../model/network.js'
+import { hasOwnAddress } from '../model/port.js'
 import { array, badMessage, natural, object, oneOf, type Reader, refine, string } from '../wire/decode.js'
 import type { AssignedTask, TaskReport } from './session.js'
 
@@ -23,7 +24,7 @@ export interface EndpointRow {
   readonly serviceName: string
   /** The node's host, as the node advertises itself. */
   readonly host: string
-  /** TCP ports the task is known to listen on. */
+  /** The ports of `host` on which the task is known to listen. */
   readonly ports: readonly number[]
   /** `draining`: the task is stopping and gets no new connections. */
   readonly state: 'ready' | 'draining'
@@ -51,7 +52,7 @@ export function endpointRowOf(task: AssignedTask, { state }: TaskReport, address
   return {
     serviceName: task.serviceName,
     host: hostOf(address),
-    ports: portsOf(task.spec),
+    ports: portsOf(task),
     state: isStopping ? 'draining' : 'ready',
   }
 }
@@ -61,9 +62,11 @@ export function hostOf(address: string): string {
   return parseHostPort(address)?.host ?? address
 }
 
-/** The port in the task's conventional `PORT` environment variable. */
-function portsOf({ env }: AssignedTask['spec']): readonly number[] {
-  const given = env.PORT ?? ''
+/** The task's ports on its node. For a task that declares none, the conventional `PORT` environment variable counts. */
+function portsOf({ spec, ownPorts }: AssignedTask): readonly number[] {
+  const declared = hasOwnAddress(spec) ? (spec.ports ?? []).flatMap(({ published }) => published ?? []) : ownPorts
+  if (declared !== undefined) return [...new Set(declared)].slice(0, portsMax)
+  const given = spec.env.PORT ?? ''
   const number = /^\d{1,5}$/.test(given) ? Number(given) : 0
   return number >= 1 && number <= 65_535 ? [number] : []
 }

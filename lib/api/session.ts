@@ -1,5 +1,6 @@
 import type { NodeDescription } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
+import type { RouteUpdate } from '../model/service-route.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 
 /**
@@ -75,6 +76,8 @@ export interface AssignedTask {
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
+  /** The numbers on which the task listens, one for each of `spec.ports`. The worker adds them when it prepares the task. */
+  readonly ownPorts?: readonly number[] | undefined
 }
 
 /** A secret or config that tasks of the node need. */
@@ -102,6 +105,8 @@ export interface Assignments {
   /** Configs follow the same rules as secrets. */
   readonly configs?: readonly AssignedPayload[]
   readonly dropConfigs?: readonly string[]
+  /** Changes to the routes of the whole cluster. A `complete` message without this field means that there are no routes. */
+  readonly routes?: RouteUpdate
   readonly managers?: readonly ManagerAddress[]
 }
 

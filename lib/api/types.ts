@@ -433,8 +433,10 @@ export interface Endpoint {
   readonly networks: readonly string[]
   /** The node's host, as the node advertises itself. */
   readonly host: string
-  /** The TCP port in the task's environment variable PORT, if there is one. */
+  /** The first 16 ports of `host` that lead to this very task. If the service declares none: the task's variable PORT. */
   readonly ports: readonly number[]
+  /** The published ports of the service, if it has any. */
+  readonly published?: readonly ResolvedPort[]
   /** `draining`: the task is stopping. */
   readonly state: 'ready' | 'draining'
   /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */

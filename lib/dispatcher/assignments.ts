@@ -6,6 +6,7 @@
 import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../api/session.js'
 import { assert } from '../base/assert.js'
 import type { PayloadKind } from '../model/payload.js'
+import type { RouteUpdate } from '../model/service-route.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
 import { withLabels } from '../model/task-templates.js'
 import type { View } from '../store/view.js'
@@ -22,6 +23,7 @@ type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 
 export class AssignmentFeed {
   readonly #node: string
   readonly #open: OpenSecret
+  readonly #nextRoutes: () => RouteUpdate | undefined
   /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
   readonly #sent = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
@@ -29,9 +31,10 @@ export class AssignmentFeed {
   #managersSent = ''
   #sequence = 0
 
-  constructor(node: string, open: OpenSecret = () => undefined) {
+  constructor(node: string, open: OpenSecret = () => undefined, nextRoutes = (): RouteUpdate | undefined => undefined) {
     this.#node = node
     this.#open = open
+    this.#nextRoutes = nextRoutes
   }
 
   /** The full set of assignments. The worker stops and forgets any task that is not in it. */
@@ -42,7 +45,8 @@ export class AssignmentFeed {
     this.#managersSent = JSON.stringify(managers)
     this.#sequence = 1
     const set = [...view.tasksOfNode(this.#node)].map((task) => this.#tell(view, task))
-    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...this.#payloadUpdates(view), managers }
+    const updates = { ...this.#payloadUpdates(view), ...this.#routeUpdate() }
+    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
   }
 
   /**
@@ -60,7 +64,7 @@ export class AssignmentFeed {
     }
     for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
-    const updates = this.#payloadUpdates(view)
+    const updates = { ...this.#payloadUpdates(view), ...this.#routeUpdate() }
     const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
     if (isQuiet && newManagers === undefined) return undefined
     const appliesTo = this.#sequence++
@@ -109,6 +113,11 @@ export class AssignmentFeed {
       ...(configs.length > 0 && { configs }),
       ...(dropConfigs.length > 0 && { dropConfigs }),
     }
+  }
+
+  #routeUpdate(): Pick<Assignments, 'routes'> {
+    const routes = this.#nextRoutes()
+    return routes === undefined ? {} : { routes }
   }
 
   #newManagers(managers: readonly ManagerAddress[]): readonly ManagerAddress[] | undefined {

@@ -30,6 +30,7 @@ import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
+import { RouteSource } from './route-source.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
@@ -72,6 +73,9 @@ const messageLengthMax = 300
 /** Descriptions are large; this many fit one command. */
 const nodesPerProposal = 100
 
+/** Changes of routes within this time reach the workers in one message. Every such message goes to every node. */
+const routesMs = 25
+
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 export class Term {
@@ -88,6 +92,8 @@ export class Term {
   /** Descriptions whose driver status waits for level 3, by node. */
   readonly #withheld = new Map<string, { readonly session: string; readonly description: NodeDescription }>()
   readonly #ending = new AbortController()
+  readonly #routes = new RouteSource()
+  #cancelRoutes: (() => void) | undefined
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
 
@@ -138,6 +144,7 @@ export class Term {
     this.#nodes.add(unheard).catch(() => {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
+    this.#routes.begin(store.view())
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
     this.#confirmation?.begin(this.#world.settings().heartbeatMs)
@@ -148,6 +155,7 @@ export class Term {
   async end(): Promise<void> {
     this.#ending.abort()
     for (const cleanup of this.#cleanups.splice(0)) cleanup()
+    this.#cancelRoutes?.()
     this.#watch.end()
     this.#awake.stop()
     this.#confirmation?.end()
@@ -224,7 +232,7 @@ export class Term {
   /** If the agent opens a second stream for the session, the first stream ends. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
-    const feed = new AssignmentFeed(node, this.#world.openSecret)
+    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#routes.reader())
     const stream: Stream = { session, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
@@ -333,6 +341,14 @@ export class Term {
       if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
     }
     for (const node of touched) this.#wake(node)
+    if (this.#routes.apply(this.#world.store.view(), changes)) this.#sendRoutesSoon()
+  }
+
+  #sendRoutesSoon(): void {
+    this.#cancelRoutes ??= this.#world.clock.after(routesMs, () => {
+      this.#cancelRoutes = undefined
+      for (const node of this.#streams.keys()) this.#wake(node)
+    })
   }
 
   #nodeChanged(change: Extract<Change, { kind: 'node' }>): void {

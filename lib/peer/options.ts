@@ -38,6 +38,10 @@ export interface PeerOptions {
   readonly advertise?: string
   /** Set to false to open no UDP port. Dead hosts are then detected a little later. Default true. */
   readonly datagrams?: boolean
+  /** The IP address on which this node opens the published ports that name no address. Default: all addresses. */
+  readonly publishAddress?: string
+  /** Passes the traffic of services to other nodes without encryption, if they have this option too. Default false. */
+  readonly trustedNetwork?: boolean
   /**
    * Encrypts the keys in `dir`, which protect a manager's log and tables; see `skein lock`. If omitted, anyone who can read the
    * directory can read the keys.
@@ -75,6 +79,8 @@ export interface ResolvedPeerOptions {
   readonly listen: string | undefined
   readonly advertise: string | undefined
   readonly datagrams: boolean
+  readonly publishAddress: string | undefined
+  readonly trustedNetwork: boolean
   readonly name: string
   /** False if `name` was generated. */
   readonly isNamed: boolean
@@ -125,6 +131,8 @@ const schema = v.strictObject({
   logger: v.optional(v.custom<Logger>(isLogger, 'expected debug, info, warn and error functions')),
   signal: v.optional(v.instance(AbortSignal)),
   timing: v.optional(timing),
+  publishAddress: v.optional(v.pipe(v.string(), v.ip('expected an IP address'))),
+  trustedNetwork: v.optional(v.boolean('expected true or false')),
 })
 
 /** Validates every option and fills in the defaults. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -169,6 +177,8 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     advertise: options.advertise,
     // `listen: 'none'` opens no port, not even for UDP.
     datagrams: options.listen !== nowhere && (options.datagrams ?? true),
+    publishAddress: options.publishAddress,
+    trustedNetwork: options.trustedNetwork ?? false,
     name: options.name ?? madeUpName(hostname, random),
     isNamed: options.name !== undefined,
     labels: options.labels ?? {},

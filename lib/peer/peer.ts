@@ -7,6 +7,7 @@ import type { Call, Cluster, Endpoints, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { messageOf, SkeinError } from '../base/errors.js'
+import { Ingress } from '../ingress/index.js'
 import type { Manager } from '../manager/index.js'
 import type { NodeRole } from '../model/node.js'
 import type { DatagramLane } from '../overlay/datagram/index.js'
@@ -122,6 +123,7 @@ class RunningPeer implements Peer {
   #keyWork: KeyWork | undefined
   #pool: LinkPool | undefined
   #roles: RoleChange | undefined
+  #ingress: Ingress | undefined
   #agent: Agent | undefined
   #gossip: PeerGossip | undefined
   #finder: SessionFinder | undefined
@@ -180,6 +182,7 @@ class RunningPeer implements Peer {
       { name: 'certificate renewal', start: () => this.#keyWork?.keepCertificate() },
       { name: 'early control file', start: () => this.#startControlFileEarly() },
       { name: 'leader', start: () => this.#roles?.part?.usable },
+      { name: 'ingress', start: () => this.#startIngress(), stop: () => this.#ingress?.stop() },
       {
         name: 'agent',
         start: () => this.#startAgent(),
@@ -458,7 +461,7 @@ class RunningPeer implements Peer {
       managers: () => this.#managerAddresses(),
       managerLink: (deadlineMs) => this.#choice.link(deadlineMs, undefined),
       removed: (nodes) => {
-        for (const each of [this.#membership, this.#gossip?.networks]) each?.remove(nodes)
+        for (const each of [this.#membership, this.#gossip?.networks, this.#ingress]) each?.remove(nodes)
       },
       renewed: async (keys, answer) => await this.#roles?.renewed(keys, answer),
     })
@@ -557,6 +560,22 @@ class RunningPeer implements Peer {
     this.#keyWork?.renewControlFile()
   }
 
+  #startIngress(): void {
+    const { cluster, node, name } = this.#known()
+    this.#ingress = new Ingress({
+      identity: { cluster, node, name },
+      address: () => this.address,
+      options: this.#o,
+      pool: this.#thePool(),
+      handlers: this.#handlers,
+      membership: started(this.#membership, 'membership'),
+      clock: this.#clock,
+      random: systemRandom,
+    })
+    this.#ingress.start()
+    this.#theGossip().endpoints.routes = this.#ingress.routes
+  }
+
   async #startAgent(): Promise<void> {
     const [pool, gossip] = [this.#thePool(), this.#theGossip()]
     const finder = new SessionFinder({
@@ -582,6 +601,7 @@ class RunningPeer implements Peer {
       connect: (signal) => finder.connect(signal),
       rows: gossip.ownTasks,
       witness: gossip.ownEndpoints,
+      traffic: this.#ingress,
       // First called when a session opens.
       onManagers: (managers) => {
         this.#identity.heardManagers(managers)
@@ -638,6 +658,7 @@ class RunningPeer implements Peer {
   }
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
+    const untilMs = this.#clock.now() + timeoutMs
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()
@@ -646,6 +667,7 @@ class RunningPeer implements Peer {
       const draining = (): Promise<void> => this.#identity.keep({ ...this.#known(), draining: true })
       await drainNode({ node, nodes, clock: this.#clock, logger: this.#o.logger, timeoutMs, draining, deserted })
     }
+    this.#ingress?.announceStop(Math.max(0, untilMs - this.#clock.now()))
     this.#agent?.announceStop()
     this.#stopping.abort()
     if (this.#onAbort !== undefined) this.#o.signal?.removeEventListener('abort', this.#onAbort)
@@ -685,6 +707,7 @@ class RunningPeer implements Peer {
     return {
       ...(raft && raftMetricsOf(raft)),
       ...this.#gossip?.metrics(),
+      ...this.#ingress?.metrics(),
       ...this.#membership?.metrics(),
       ...(this.#datagrams && datagramMetrics(this.#datagrams)),
       ...(this.#finder && { skein_session_moves_total: this.#finder.moves, skein_session_away: Number(this.#finder.isAway) }),

@@ -93,6 +93,9 @@ export const permissions: Readonly<Record<string, Row>> = {
   'relay.report': managers,
   'relay.leave': managers,
 
+  // The key of a tunnel, through which one node passes connections to the tasks of another.
+  'ingress.ticket': peers,
+
   // Between managers, and from managers to workers.
   'agent.logs': managers,
   'agent.task': managers,
@@ -113,6 +116,7 @@ export function authorize(role: LinkRole, verb: string): Reach | SkeinError<'ERR
  */
 export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): SkeinError | undefined {
   if (role === 'manager' || verb === 'agent.logs' || verb === 'agent.task' || verb === 'join.managers') return undefined
+  if (role === 'worker' && verb === 'ingress.ticket') return undefined
   if (role === 'worker' && verb.startsWith('control.')) {
     const own = authorize(asker, verb)
     if (own instanceof SkeinError) return own

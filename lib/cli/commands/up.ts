@@ -24,6 +24,8 @@ interface UpOptions extends EngineFlags {
   readonly availability?: 'active' | 'pause' | 'drain'
   readonly managers?: number
   readonly datagrams: boolean
+  readonly publishAddress?: string
+  readonly trustedNetwork?: true
   readonly expect?: number
   readonly invite?: boolean
   readonly format?: string
@@ -45,6 +47,8 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .option('--label <key=value>', 'label of the node; may be repeated', pair)
     .addOption(new Option('--availability <state>', 'for tasks (default active)').choices(['active', 'pause', 'drain']))
     .option('--managers <number>', 'voters to keep among the managers, the others are spare (default: all vote)', count)
+    .option('--publish-address <ip>', 'where it opens published ports (default: all addresses)')
+    .option('--trusted-network', 'do not encrypt the traffic of services to nodes with the same flag')
     .option('--no-datagrams', 'links only, no UDP on the port it listens on')
     .option('--invite', 'print the join strings even without a terminal; anyone who reads that output can join')
     .addOption(new Option('--format <format>', 'json: one JSON object a line').choices(['table', 'json', 'jsonl']))
@@ -137,6 +141,8 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.availability === undefined ? {} : { availability: options.availability }),
     ...(options.expect === undefined ? {} : { expect: options.expect }),
     ...(options.managers === undefined ? {} : { managers: options.managers }),
+    ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
+    ...(options.trustedNetwork && { trustedNetwork: true }),
     ...(options.datagrams ? {} : { datagrams: false }),
   }
 }

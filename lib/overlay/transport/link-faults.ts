@@ -106,6 +106,7 @@ export class LinkFaults {
     })
     return {
       address: listener.address,
+      divert: (diversion) => listener.divert?.(diversion),
       get turnedAway() {
         return listener.turnedAway
       },

@@ -16,7 +16,7 @@ import { Link, type LinkEvents, type LinkHost } from './link.js'
 import { type LinkOptions, type ResolvedLinkOptions, resolveLinkOptions } from './options.js'
 import type { CallOptions } from './rpc.js'
 import { StuckLinks } from './stuck-links.js'
-import { type Connection, type ConnectionEnd, type Evidence, evidenceOf, type Listener } from './transport.js'
+import { type Connection, type ConnectionEnd, type Diversion, type Evidence, evidenceOf, type Listener } from './transport.js'
 
 const log = debug('skein:links')
 
@@ -302,6 +302,11 @@ export class LinkPool implements AsyncDisposable {
   /** Sends one message if it can be sent now: false when there is no link, or it is congested. */
   send(node: string, channel: MessageChannel, message: Uint8Array): boolean {
     return this.#links.get(node)?.send(channel, message) ?? false
+  }
+
+  /** Lets another protocol share the port of the links. */
+  divert(diversion: Diversion | undefined): void {
+    this.#listener?.divert?.(diversion)
   }
 
   /** Sets the channel's single listener. */

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { SkeinError } from '../../base/errors.js'
 import type { Credentials } from '../../security/index.js'
 
@@ -49,12 +50,17 @@ export interface Connection {
   destroy(): void
 }
 
+/** Sees the first bytes of a new socket. Returns true if it takes the socket, which then does not become a link. */
+export type Diversion = (first: Buffer, socket: Socket) => boolean
+
 /** Where connections arrive. */
 export interface Listener {
   /** The actual `host:port`. */
   readonly address: string
   /** Connections that ended or were cut off before they were handed over: too slow, too many, not for us. */
   readonly turnedAway: number
+  /** Sets or clears the diversion. Only a listener on real sockets has this method. */
+  divert?(diversion: Diversion | undefined): void
   /** Stops accepting. Resolves once the users of all accepted connections have closed them. */
   close(): Promise<void>
 }

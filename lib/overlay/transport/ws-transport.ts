@@ -10,7 +10,15 @@ import { bindingBytes, type Credentials, strangersContext, tlsOptions } from '..
 import { frameMaxBytes } from '../../wire/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly } from './lateness.js'
-import { type Connection, type ConnectionEnd, type ConnectionUser, type Listener, strange, type Transport } from './transport.js'
+import {
+  type Connection,
+  type ConnectionEnd,
+  type ConnectionUser,
+  type Diversion,
+  type Listener,
+  strange,
+  type Transport,
+} from './transport.js'
 import { foreignZone } from './zones.js'
 
 /** Sub-protocol both ends must name; what the frames inside mean is agreed by the handshake. */
@@ -114,6 +122,7 @@ class WsListener implements Listener {
   /** Sockets awaiting their upgrade, oldest first, each with its remote address and a function that cancels its deadline. */
   readonly #upgrading = new Map<Duplex, { readonly from: string | undefined; readonly end: () => void }>()
   #closing: Promise<void> | undefined
+  #diversion: Diversion | undefined
   turnedAway = 0
   address = ''
 
@@ -139,7 +148,7 @@ class WsListener implements Listener {
     this.#server.removeAllListeners('error')
     // An accept that fails (no file descriptors) costs that connection, not the listener.
     this.#server.on('error', () => this.turnedAway++)
-    this.#server.on('connection', (socket) => this.#secure(socket))
+    this.#server.on('connection', (socket) => (this.#diversion === undefined ? this.#secure(socket) : this.#peek(socket)))
     this.#http.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head))
     this.address = formatHostPort({ host, port: (this.#server.address() as AddressInfo).port })
   }
@@ -154,6 +163,21 @@ class WsListener implements Listener {
       }
     })
     return this.#closing
+  }
+
+  divert(diversion: Diversion | undefined): void {
+    this.#diversion = diversion
+  }
+
+  #peek(raw: Socket): void {
+    raw.on('error', () => undefined) // the close event handles cleanup
+    this.#watchUpgrade(raw, raw.remoteAddress)
+    raw.once('data', (first: Buffer) => {
+      this.#settle(raw.pause())
+      if (this.#diversion?.(first, raw) === true) return
+      raw.unshift(first)
+      this.#secure(raw)
+    })
   }
 
   #secure(raw: Socket): void {

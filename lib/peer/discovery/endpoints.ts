@@ -1,6 +1,7 @@
 /** This process's view of service endpoints: the gossip rows of all networks, merged by task and marked eligible or not. */
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints } from '../../api/types.js'
 import { deferred } from '../../base/deferred.js'
+import type { RouteTable } from '../../discovery/index.js'
 import { parseTaskId } from '../../model/task.js'
 import type { HeldRow, NetworkGossip, RowRef } from './network-gossip.js'
 
@@ -10,6 +11,8 @@ const changedMax = 1_024
 type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
 
 export class PeerEndpoints implements Endpoints {
+  /** The source of `Endpoint.published`. */
+  routes: RouteTable | undefined
   readonly #networks: Networks
   readonly #stopping = new AbortController()
 
@@ -32,7 +35,9 @@ export class PeerEndpoints implements Endpoints {
       const task = parseTaskId(row.task)
       if (task === undefined || !isAskedFor(filter, task.service, row)) continue
       const key = keyOf(row.owner, row.task)
-      found.set(key, merged(found.get(key), row, task, this.#networks.isUsable(row)))
+      const published = this.routes?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
+      const endpoint = merged(found.get(key), row, task, this.#networks.isUsable(row))
+      found.set(key, published.length === 0 ? endpoint : { ...endpoint, published })
     }
     return [...found.values()].sort(byServiceAndSlot)
   }

@@ -1,0 +1,32 @@
+import type { AssignedTask } from '../api/session.js'
+import type { Unit } from '../drivers/driver.js'
+import { variableOf } from '../model/port.js'
+import type { RouteUpdate } from '../model/service-route.js'
+
+/** Carries connections to the tasks of this node. For each task the calls come in the order below; any but `close` may be skipped. */
+export interface TaskTraffic {
+  /** Called before the assignments that came in the same message are applied. */
+  setRoutes(update: RouteUpdate): void
+  /** Returns the number on which the task shall listen, for each of its ports. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+  reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]>
+  /** The task runs and may get connections. */
+  open(task: AssignedTask, unit: Unit): void
+  /** Stops new connections and waits, within a limit, for the open ones. Never rejects. Undefined if there can be none. */
+  drain(task: string, signal: AbortSignal): Promise<void> | undefined
+  /** The task has ended. */
+  close(task: string): void
+}
+
+/** Fills in the targets that the node chose, and their variables. `PORT` is the unnamed one of these ports, or else the first. */
+export function withOwnPorts(spec: AssignedTask['spec'], ownPorts: AssignedTask['ownPorts']): AssignedTask['spec'] {
+  if (spec.ports === undefined || ownPorts === undefined) return spec
+  const env = { ...spec.env }
+  const ports = spec.ports.map((port, index) => {
+    const target = ownPorts[index]
+    if (port.target !== undefined || target === undefined) return port
+    env[variableOf(port)] = String(target)
+    env.PORT ??= String(target)
+    return { ...port, target }
+  })
+  return { ...spec, env, ports }
+}

@@ -1,0 +1,96 @@
+import { hashText, mix } from '../base/hash.js'
+import type { Random } from '../base/random.js'
+import type { Balance } from '../model/port.js'
+import type { TaskRoute } from '../model/service-route.js'
+import type { RouteTable } from './route-table.js'
+
+export interface Choice {
+  /** Service id. */
+  readonly service: string
+  /** Default 'least-busy'. */
+  readonly balance?: Balance | undefined
+  /** The client's IP address, for the `source` policy. */
+  readonly source?: string | undefined
+}
+
+/** Chooses among the ready tasks of a service. Tasks that failed just now, or whose node seems dead, are the last resort. */
+export class Balancer {
+  /** Nodes that the failure detector does not consider alive. */
+  silentNodes: ReadonlySet<string> = new Set()
+  readonly #routes: RouteTable
+  readonly #random: Random
+  readonly #busy = new Map<string, number>()
+  readonly #avoidedUntilMs = new Map<string, number>()
+  readonly #withdrawn = new Set<string>()
+  /** The next position for round robin, by service. */
+  readonly #turns = new Map<string, number>()
+
+  constructor(routes: RouteTable, random: Random) {
+    this.#routes = routes
+    this.#random = random
+    routes.observe(({ removed }) => {
+      for (const id of removed) for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns]) each.delete(id)
+    })
+  }
+
+  /** @param tried Ids of tasks to leave out. */
+  pick({ service, balance, source = '' }: Choice, nowMs: number, tried?: ReadonlySet<string>): TaskRoute | undefined {
+    const tasks = this.#candidates(service, nowMs, tried)
+    if (tasks.length <= 1) return tasks[0]
+    if (balance === 'source') return bySource(tasks, source)
+    return balance === 'round-robin' ? this.#nextInTurn(service, tasks) : this.#lessBusyOfTwo(tasks)
+  }
+
+  /** Counts a connection or request that begins (1) or ends (-1). */
+  count(task: string, by: 1 | -1): void {
+    const busy = (this.#busy.get(task) ?? 0) + by
+    if (busy === 0) this.#busy.delete(task)
+    else this.#busy.set(task, busy)
+  }
+
+  avoid(task: string, untilMs: number): void {
+    if (this.#routes.task(task) !== undefined) this.#avoidedUntilMs.set(task, untilMs)
+  }
+
+  /** Never picks this task again. Its node reports a drain before the routes do, and also while the managers are away. */
+  withdraw(task: string): void {
+    if (this.#routes.task(task) !== undefined) this.#withdrawn.add(task)
+  }
+
+  /** Whether the task may get new work, also on a connection that is already open. */
+  isOffered(task: string): boolean {
+    return this.#routes.task(task)?.state === 'ready' && !this.#withdrawn.has(task)
+  }
+
+  #candidates(service: string, nowMs: number, tried: ReadonlySet<string> | undefined): readonly TaskRoute[] {
+    const ready = this.#routes.ready(service)
+    for (const [id, untilMs] of this.#avoidedUntilMs) if (untilMs <= nowMs) this.#avoidedUntilMs.delete(id)
+    if ((tried?.size ?? 0) + this.#withdrawn.size + this.#avoidedUntilMs.size + this.silentNodes.size === 0) return ready
+    const allowed = ready.filter(({ id }) => !this.#withdrawn.has(id) && tried?.has(id) !== true)
+    const alive = allowed.filter(({ node }) => !this.silentNodes.has(node))
+    const preferred = alive.filter(({ id }) => !this.#avoidedUntilMs.has(id))
+    return [preferred, alive].find((tasks) => tasks.length > 0) ?? allowed
+  }
+
+  #nextInTurn(service: string, tasks: readonly TaskRoute[]): TaskRoute | undefined {
+    const turn = this.#turns.get(service) ?? 0
+    this.#turns.set(service, turn + 1)
+    return tasks[turn % tasks.length]
+  }
+
+  /** With two random choices, nodes that count only their own connections do not all rush to the same task. */
+  #lessBusyOfTwo(tasks: readonly TaskRoute[]): TaskRoute {
+    const first = Math.floor(this.#random() * tasks.length)
+    const second = (first + 1 + Math.floor(this.#random() * (tasks.length - 1))) % tasks.length
+    const [a, b] = [tasks[first] as TaskRoute, tasks[second] as TaskRoute]
+    return (this.#busy.get(b.id) ?? 0) < (this.#busy.get(a.id) ?? 0) ? b : a
+  }
+}
+
+/** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */
+function bySource(tasks: readonly TaskRoute[], source: string): TaskRoute {
+  // A listener on all addresses sees an IPv4 client in its IPv6 form.
+  const seed = hashText(source.replace(/^::ffff:/, ''))
+  const weighed = tasks.map((task) => ({ task, weight: mix(hashText(task.id, seed)) }))
+  return weighed.reduce((best, each) => (each.weight > best.weight ? each : best)).task
+}

@@ -1,0 +1,244 @@
+/** The peer's side of the ingress: holds the routes and the local tasks, and keeps a proxy running while one is needed. */
+import type { TaskTraffic } from '../agent/index.js'
+import type { AssignedTask } from '../api/session.js'
+import type { Clock } from '../base/clock.js'
+import { messageOf, SkeinError } from '../base/errors.js'
+import type { Logger } from '../base/logger.js'
+import { pause } from '../base/pause.js'
+import type { Random } from '../base/random.js'
+import { RouteTable } from '../discovery/route-table.js'
+import type { Unit } from '../drivers/driver.js'
+import { hasOwnAddress } from '../model/port.js'
+import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
+import type { LinkPool, RpcHandler } from '../overlay/transport/index.js'
+import type { Call } from './channel.js'
+import type { LocalTask } from './proxy/local-tasks.js'
+import type { NodeProxy, PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
+import { type StartedProxy, startProxy } from './start-proxy.js'
+import { type Member, surroundingsOf } from './surroundings.js'
+import { portInUse, TaskPorts } from './task-ports.js'
+import { Tickets, ticketCall } from './tickets.js'
+
+export interface IngressWorld {
+  readonly identity: ProxyIdentity
+  /** The host:port that this peer advertises. */
+  address(): string
+  readonly options: { readonly publishAddress: string | undefined; readonly trustedNetwork: boolean; readonly logger: Logger }
+  readonly pool: LinkPool
+  readonly handlers: Map<string, RpcHandler>
+  readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** How long open connections may delay the stop signal of their task. */
+const drainMs = 30_000
+/** A task starts without the check of its published ports if the proxy has not answered within this time. */
+const checkMs = 10_000
+/** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
+const restartMs = 500
+/** Changes of membership within this time reach the proxy together. */
+const membersMs = 20
+
+export class Ingress implements TaskTraffic {
+  readonly routes = new RouteTable()
+  readonly #world: IngressWorld
+  readonly #ports: TaskPorts
+  readonly #tickets: Tickets
+  readonly #tasks = new Map<string, LocalTask>()
+  /** Aborts when a stopping peer may not wait for connections any longer. */
+  readonly #overdue = new AbortController()
+  /** Includes proxies that are no longer needed and only finish their connections. */
+  readonly #started = new Set<StartedProxy>()
+  #proxy: StartedProxy | undefined
+  #metrics: Readonly<Record<string, number>> = {}
+  #isStopping = false
+  #areMembersDue = false
+  #unobserve: (() => void) | undefined
+
+  constructor(world: IngressWorld) {
+    this.#world = world
+    this.#ports = new TaskPorts(world.identity.name, world.random)
+    this.#tickets = new Tickets({
+      pool: world.pool,
+      clock: world.clock,
+      trustedNetwork: world.options.trustedNetwork,
+      admit: (node, ticket, socket) => void this.call('acceptTunnel', node, ticket, socket).catch(() => socket.destroy()),
+    })
+  }
+
+  start(): void {
+    const { handlers, membership } = this.#world
+    handlers.set(ticketCall, async (request, { identity }) => this.#tickets.issue(identity.node, request))
+    this.#unobserve = membership.observe(() => void this.#sendMembersSoon())
+  }
+
+  /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
+  readonly call: Call<NodeProxy> = async (method, ...args) => {
+    this.#startProxy()
+    if (this.#proxy === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer stops', { what: 'proxy' })
+    return await this.#proxy.call(method, ...args)
+  }
+
+  /** Updates the proxy if one runs. Errors are only logged, because a new proxy receives the whole state. */
+  readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
+    this.#proxy?.call(method, ...(args as never)).catch((error: unknown) => {
+      this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
+    })
+  }
+
+  setRoutes(update: RouteUpdate): void {
+    this.routes.apply(update)
+    this.#send('setRoutes', update)
+    if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
+    else this.#retireIfUnused()
+  }
+
+  async reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]> {
+    const numbers = await this.#ports.choose(task)
+    const local = localTaskOf({ ...task, ownPorts: numbers }, {})
+    if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
+    const obstacle = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
+    if (obstacle !== undefined) throw portInUse(obstacle.why, obstacle.port)
+    return numbers
+  }
+
+  open(task: AssignedTask, unit: Unit): void {
+    if (task.spec.ports === undefined && task.spec.image === undefined) return
+    const local = localTaskOf(task, unit)
+    this.#tasks.set(task.id, local)
+    this.#send('setTask', task.id, local)
+    if (this.#needsProxyFor(local)) this.#startProxy()
+  }
+
+  drain(task: string, signal: AbortSignal): Promise<void> | undefined {
+    if (!this.#tasks.delete(task) || this.#proxy === undefined) return undefined
+    return this.#atMost(drainMs, this.#proxy.call('drain', task), signal)
+  }
+
+  close(task: string): void {
+    this.#ports.release(task)
+    if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
+    this.#retireIfUnused()
+  }
+
+  /** Ends the tunnels of nodes that were removed from the cluster. */
+  remove(nodes: readonly string[]): void {
+    for (const node of nodes) this.#tickets.revoke(node)
+    this.#send('dismiss', nodes)
+  }
+
+  /** As the proxy last reported them, at most a second ago. */
+  metrics(): Readonly<Record<string, number>> {
+    return this.#metrics
+  }
+
+  /** Closes the published ports. From now on, all waits for open connections together take at most `timeoutMs`. */
+  announceStop(timeoutMs: number): void {
+    this.#isStopping = true
+    if (this.#started.size === 0) return
+    this.#send('stopListening')
+    void pause(this.#world.clock, Math.min(timeoutMs, drainMs), this.#overdue.signal).then(() => this.#overdue.abort())
+  }
+
+  /** Lets the connections that pass through this node finish, then ends the proxy. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    this.#unobserve?.()
+    await this.#retire()
+    await Promise.all([...this.#started].map(({ ended }) => ended))
+    this.#overdue.abort()
+  }
+
+  #needsProxy({ ports }: ServiceRoute): boolean {
+    return ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
+  }
+
+  #needsProxyFor({ ports }: LocalTask): boolean {
+    return this.#world.address() === '' || ports.some(({ isProxied }) => isProxied)
+  }
+
+  #startProxy(): void {
+    if (this.#proxy !== undefined || this.#isStopping) return
+    const proxy = startProxy(this.#world.identity, this.#peerCalls())
+    this.#proxy = proxy
+    this.#started.add(proxy)
+    void proxy.ended.then((why) => this.#proxyEnded(proxy, why))
+    this.#sendMembers()
+    for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
+    this.#send('setRoutes', this.routes.snapshot())
+  }
+
+  #peerCalls(): PeerCalls {
+    return {
+      fetchTicket: (node, address) => this.#tickets.fetch(node, address),
+      warn: (fields, message) => this.#world.options.logger.warn(fields, message),
+      report: (metrics) => {
+        this.#metrics = metrics
+      },
+    }
+  }
+
+  async #proxyEnded(proxy: StartedProxy, why: string): Promise<void> {
+    this.#started.delete(proxy)
+    if (this.#started.size === 0) this.#metrics = {}
+    if (proxy !== this.#proxy) return
+    this.#proxy = undefined
+    this.#world.options.logger.warn({ why }, 'the proxy ended unexpectedly and is started again')
+    await pause(this.#world.clock, restartMs, this.#overdue.signal)
+    this.#startProxy()
+  }
+
+  #retireIfUnused(): void {
+    if (this.#proxy !== undefined && this.#tasks.size === 0 && this.routes.services().length === 0) void this.#retire()
+  }
+
+  async #retire(): Promise<void> {
+    const proxy = this.#proxy
+    if (proxy === undefined) return
+    this.#proxy = undefined
+    await this.#atMost(drainMs, proxy.call('finish'))
+    proxy.kill()
+  }
+
+  async #sendMembersSoon(): Promise<void> {
+    if (this.#proxy === undefined || this.#areMembersDue) return
+    this.#areMembersDue = true
+    await pause(this.#world.clock, membersMs, this.#overdue.signal)
+    this.#areMembersDue = false
+    this.#sendMembers()
+  }
+
+  #sendMembers(): void {
+    const { identity, address, membership, options } = this.#world
+    const self = { id: identity.node, address: address() }
+    this.#send('setSurroundings', surroundingsOf(self, membership.members(), options.publishAddress))
+  }
+
+  /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
+  async #atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+    const over = new AbortController()
+    const aborted = AbortSignal.any([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
+    try {
+      return await Promise.race([
+        answer.catch(() => undefined),
+        pause(this.#world.clock, timeoutMs, aborted).then(() => undefined),
+      ])
+    } finally {
+      over.abort()
+    }
+  }
+}
+
+function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<Unit, 'host' | 'forwardedPorts'>): LocalTask {
+  const isIsolated = hasOwnAddress(spec)
+  const ports = (spec.ports ?? []).map((port, index) => {
+    const own = ownPorts[index] ?? port.target ?? 0
+    const forwarded = unit.forwardedPorts?.[`${own}/${port.protocol}`]
+    const at = { host: forwarded === undefined ? (unit.host ?? '127.0.0.1') : '127.0.0.1', port: forwarded ?? own }
+    return { ...port, at, isProxied: !isIsolated && port.published !== undefined && port.published !== own }
+  })
+  // A container without an address must not be looked for on the node's own ports.
+  const isReachable = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
+  return { service, ports: isReachable ? ports : [], ownHost: isIsolated ? unit.host : undefined }
+}

@@ -1,0 +1,37 @@
+/** What the parts of a proxy share. */
+import type { Balancer, RouteTable } from '../../discovery/index.js'
+import type { Dialer } from './dialer.js'
+import type { Listeners } from './listeners.js'
+import type { LocalTasks } from './local-tasks.js'
+
+export interface ProxyContext {
+  readonly routes: RouteTable
+  readonly balancer: Balancer
+  readonly dialer: Dialer
+  readonly listeners: Listeners
+  readonly local: LocalTasks
+  readonly counters: Counters
+  /** The address of ports that name none. Undefined means all addresses. */
+  publishAddress(): string | undefined
+}
+
+/** One way into the cluster, such as the published ports. */
+export interface ProxyPart {
+  /** Called when the routes, the local tasks or the surroundings have changed. */
+  refresh(): void
+  /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
+  finish?(): void
+}
+
+/** Counts events. `peer.metrics()` shows each count as `skein_ingress_NAME_total`. */
+export class Counters {
+  readonly #counts = new Map<string, number>()
+
+  add(name: string): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  }
+
+  metrics(): Readonly<Record<string, number>> {
+    return Object.fromEntries([...this.#counts].map(([name, count]) => [`skein_ingress_${name}_total`, count]))
+  }
+}

@@ -1,0 +1,156 @@
+/** Connects to the tasks of a service, on this node or through a tunnel. Nothing is sent before a task has accepted. */
+import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../base/errors.js'
+import type { Balancer, Choice, PortRef, RouteTable } from '../../discovery/index.js'
+import type { TaskRoute } from '../../model/service-route.js'
+import type { Tunnels } from '../tunnel/tunnels.js'
+import type { Counters } from './context.js'
+import type { LocalTasks } from './local-tasks.js'
+
+export interface Destination extends Choice {
+  readonly port: PortRef
+  /** Connect to this task only, by id. */
+  readonly task?: string | undefined
+}
+
+export interface Connected {
+  /** Task id. */
+  readonly task: string
+  /** Bytes for TCP, whole datagrams for UDP. The task's drain waits until this stream has closed. */
+  readonly stream: Duplex
+}
+
+export interface DialerWorld {
+  readonly node: string
+  readonly routes: RouteTable
+  readonly balancer: Balancer
+  readonly local: LocalTasks
+  readonly tunnels: Pick<Tunnels, 'to'>
+  readonly counters: Counters
+}
+
+type Located = Pick<TaskRoute, 'id' | 'node' | 'address'>
+
+/** How long a connection waits for a task. A longer wait hides slower restarts, but reports a broken service later. */
+const holdMs = 5_000
+/** After this time another task is tried. It allows for one lost SYN, which Linux repeats after a second. */
+const attemptMs = 1_500
+/** A task is avoided for this long after a failed attempt, plus twice the time that the attempt has wasted. */
+const avoidMs = 50
+const pauseMs = { first: 10, most: 200 }
+
+export class Dialer {
+  readonly #world: DialerWorld
+  readonly #observers = new Set<(task: string) => void>()
+
+  constructor(world: DialerWorld) {
+    this.#world = world
+    world.routes.observe(({ tasks, removed }) => {
+      for (const id of [...removed, ...tasks.filter(({ state }) => state !== 'ready').map((task) => task.id)]) this.#notify(id)
+    })
+  }
+
+  /**
+   * Tries the ready tasks until one accepts. The connection counts as load on its task until it closes.
+   * @param client Dialling ends early once the client is destroyed.
+   * @throws {Error} with the last reason, if no task accepts within `holdMs`
+   */
+  async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
+    const { routes, counters } = this.#world
+    const beganMs = performance.now()
+    let tried: Set<string> | undefined
+    let why = 'no task is ready'
+    for (let nowMs = beganMs; nowMs < beganMs + holdMs && client?.destroyed !== true; nowMs = performance.now()) {
+      const task = this.#pick(to, nowMs, tried)
+      if (task === undefined) {
+        if (routes.service(to.service) === undefined) break
+        tried = undefined
+        await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
+        continue
+      }
+      try {
+        return { task: task.id, stream: await this.#openCounted(task, to.port) }
+      } catch (error) {
+        why = messageOf(error)
+        tried = (tried ?? new Set<string>()).add(task.id)
+        counters.add('retries')
+      }
+    }
+    counters.add('unserved')
+    throw new Error(why)
+  }
+
+  /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
+  open({ id, node, address }: Located, port: PortRef): Promise<Duplex> {
+    const { node: self, local, tunnels, balancer } = this.#world
+    const beganMs = performance.now()
+    return new Promise((resolve, reject) => {
+      let stream: Duplex | undefined
+      let isSettled = false
+      const fail = (error: unknown): void => {
+        if (isSettled) return
+        isSettled = true
+        clearTimeout(timer)
+        stream?.destroy()
+        const nowMs = performance.now()
+        balancer.avoid(id, nowMs + avoidMs + 2 * (nowMs - beganMs))
+        reject(error)
+      }
+      const watch = (opening: Duplex): void => {
+        stream = opening.on('error', fail).on('connect', () => {
+          isSettled = true
+          clearTimeout(timer)
+          resolve(opening)
+        })
+      }
+      const timer = setTimeout(() => fail(new Error(`task ${id} did not answer within ${attemptMs} ms`)), attemptMs)
+      try {
+        if (node === self) watch(local.connect(id, port))
+        else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(id, port)), fail)
+      } catch (error) {
+        fail(error)
+      }
+    })
+  }
+
+  /**
+   * Calls `observer` when a task must get no more work. A user that keeps idle connections closes them then, and checks
+   * `balancer.isOffered` before it keeps another. Returns an unsubscribe function.
+   */
+  onLeave(observer: (task: string) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  /** The task's node has announced its drain. */
+  withdraw(task: string): void {
+    this.#world.balancer.withdraw(task)
+    this.#notify(task)
+  }
+
+  #pick(to: Destination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
+    const { node, routes, balancer, local } = this.#world
+    if (to.task === undefined) return balancer.pick(to, nowMs, tried)
+    if (tried !== undefined) return undefined
+    return local.all.has(to.task) ? { id: to.task, node, address: '' } : routes.task(to.task)
+  }
+
+  async #openCounted(task: Located, port: PortRef): Promise<Duplex> {
+    const { balancer } = this.#world
+    const uncount = (): void => balancer.count(task.id, -1)
+    balancer.count(task.id, 1)
+    try {
+      const stream = await this.open(task, port)
+      if (stream.destroyed) throw stream.errored
+      return stream.on('close', uncount)
+    } catch (error) {
+      uncount()
+      throw error
+    }
+  }
+
+  #notify(task: string): void {
+    for (const observer of this.#observers) observer(task)
+  }
+}

@@ -1,0 +1,168 @@
+/** Keeps the wanted ports open. A port that cannot be opened is tried again until it is no longer wanted. */
+import type { Socket as UdpSocket } from 'node:dgram'
+import { once } from 'node:events'
+import type { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { deferred } from '../../base/deferred.js'
+import { formatClaim, type PortClaim } from '../../model/port.js'
+import { bindTcp, bindUdp, describeBindError } from '../bind.js'
+import type { Counters } from './context.js'
+import { OpenConnections } from './open-connections.js'
+import { PortLock } from './port-lock.js'
+import { ignore, reset } from './splice.js'
+
+export interface Wanted extends PortClaim {
+  /** Any peer of the cluster on this machine may serve the port for the others. */
+  readonly isShared: boolean
+  /** Takes a TCP connection, which is paused and may be half open. The function of the latest `want` is used. */
+  onConnection?(client: Socket): void
+  /** Takes the UDP socket, each time the port is opened. */
+  onSocket?(socket: UdpSocket): void
+}
+
+export type ListenerStatus =
+  /** `shared`: another peer on this machine serves the port. */
+  | { readonly state: 'listening' | 'shared' | 'closed' }
+  | { readonly state: 'failed'; readonly why: string; readonly code: string | undefined }
+
+export interface ListenersWorld {
+  readonly cluster: string
+  readonly nodeName: string
+  readonly counters: Counters
+  warn(message: string): void
+}
+
+/** TCP clients of one node. Further clients are reset. */
+const clientsMax = 50_000
+/** Pauses between the first attempts, while the previous holder may still be closing the port. Then the port counts as failed. */
+const quickRetriesMs = [2, 10, 50, 200, 500]
+const retryMs = 1_000
+
+export class Listeners {
+  readonly clients = new OpenConnections()
+  readonly #world: ListenersWorld
+  readonly #byOwner = new Map<string, Map<string, PortListener>>()
+  #isAllowed: (port: Wanted) => boolean = () => true
+
+  constructor(world: ListenersWorld) {
+    this.#world = world
+  }
+
+  /** Sets all ports of one owner. Closing a port leaves its TCP connections open. */
+  want(owner: string, ports: readonly Wanted[]): void {
+    const wanted = new Map(ports.filter(this.#isAllowed).map((port) => [formatClaim(port), port]))
+    const listeners = this.#byOwner.get(owner) ?? new Map<string, PortListener>()
+    this.#byOwner.set(owner, listeners)
+    for (const [key, listener] of listeners) {
+      if (wanted.has(key)) continue
+      listener.close()
+      listeners.delete(key)
+    }
+    for (const [key, port] of wanted) {
+      const listener = listeners.get(key) ?? new PortListener(port, this.#world, this.clients).start()
+      listener.wanted = port
+      listeners.set(key, listener)
+    }
+  }
+
+  /** Waits for the outcome of the first attempts to open the port. */
+  async status(owner: string, claim: PortClaim): Promise<ListenerStatus> {
+    return (await this.#byOwner.get(owner)?.get(formatClaim(claim))?.status()) ?? { state: 'closed' }
+  }
+
+  /** Closes all ports for good. */
+  close(): void {
+    this.#restrict(() => false)
+  }
+
+  /** Closes the shared ports for good. Those are the ports that clients outside the cluster use. */
+  closeShared(): void {
+    this.#restrict(({ isShared }) => !isShared)
+  }
+
+  #restrict(isAllowed: (port: Wanted) => boolean): void {
+    this.#isAllowed = isAllowed
+    for (const [owner, listeners] of this.#byOwner) {
+      const ports = [...listeners.values()].map(({ wanted }) => wanted)
+      this.want(owner, ports)
+    }
+  }
+}
+
+class PortListener {
+  wanted: Wanted
+  readonly #world: ListenersWorld
+  readonly #clients: OpenConnections
+  readonly #closing = new AbortController()
+  readonly #settled = deferred()
+  #status: ListenerStatus = { state: 'closed' }
+  #failures = 0
+
+  constructor(wanted: Wanted, world: ListenersWorld, clients: OpenConnections) {
+    this.wanted = wanted
+    this.#world = world
+    this.#clients = clients
+  }
+
+  start(): this {
+    void this.#run()
+    return this
+  }
+
+  async status(): Promise<ListenerStatus> {
+    await this.#settled.promise
+    return this.#status
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#settle({ state: 'closed' })
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing
+    const lock = new PortLock(this.#world.cluster, formatClaim(this.wanted))
+    while (!signal.aborted) {
+      const release = this.wanted.isShared ? await lock.take() : ignore
+      try {
+        if (release === undefined) await lock.wait(() => this.#settle({ state: 'shared' }), signal)
+        else await this.#listen(signal)
+      } catch (error) {
+        if (this.#failures >= quickRetriesMs.length) this.#fail(error)
+      }
+      release?.()
+      await sleep(quickRetriesMs[this.#failures++] ?? retryMs, undefined, { signal }).catch(ignore)
+    }
+  }
+
+  async #listen(signal: AbortSignal): Promise<void> {
+    const bound = await (this.wanted.protocol === 'tcp' ? bindTcp(this.wanted) : bindUdp(this.wanted))
+    // A failed accept or send costs one client, not the port.
+    bound.on('error', () => this.#world.counters.add('socket_errors'))
+    if ('send' in bound) this.wanted.onSocket?.(bound)
+    else bound.on('connection', (client) => this.#accept(client))
+    this.#settle({ state: 'listening' })
+    if (!signal.aborted) await once(signal, 'abort')
+    bound.close()
+  }
+
+  #accept(client: Socket): void {
+    const isFull = this.#clients.size >= clientsMax
+    this.#world.counters.add(isFull ? 'refused' : 'connections')
+    this.#clients.add(client.on('error', ignore))
+    if (isFull) reset(client)
+    else this.wanted.onConnection?.(client)
+  }
+
+  #fail(error: unknown): void {
+    const why = describeBindError(this.wanted, this.#world.nodeName, error)
+    if (this.#status.state !== 'failed') this.#world.warn(why)
+    this.#settle({ state: 'failed', why, code: (error as NodeJS.ErrnoException).code })
+  }
+
+  #settle(status: ListenerStatus): void {
+    if (status.state !== 'failed') this.#failures = 0
+    this.#status = status
+    this.#settled.resolve()
+  }
+}

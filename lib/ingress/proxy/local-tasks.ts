@@ -1,0 +1,79 @@
+/**
+ * The tasks of this node. Every proxied connection to a task passes here, whichever node accepted it. So once a task is taken
+ * out, no node can send it anything new, and the count of its connections is exact.
+ */
+import { createSocket } from 'node:dgram'
+import { connect, isIPv6 } from 'node:net'
+import { Duplex } from 'node:stream'
+import type { HostPort } from '../../base/host-port.js'
+import { findPort, type PortRef } from '../../discovery/index.js'
+import type { TaskPort } from '../../model/port.js'
+import { OpenConnections } from './open-connections.js'
+import { ignore } from './splice.js'
+
+export interface LocalPort extends TaskPort {
+  /** Where the task listens. */
+  readonly at: HostPort
+  /** The port is in host mode, and the proxy listens on it for the task. */
+  readonly isProxied: boolean
+}
+
+export interface LocalTask {
+  /** Service id. */
+  readonly service: string
+  readonly ports: readonly LocalPort[]
+  /** A container's own address, on which undeclared ports are reached too. */
+  readonly ownHost: string | undefined
+}
+
+export class LocalTasks {
+  readonly #tasks = new Map<string, LocalTask & { readonly open: OpenConnections }>()
+
+  get all(): ReadonlyMap<string, LocalTask> {
+    return this.#tasks
+  }
+
+  set(id: string, task: LocalTask): void {
+    this.#tasks.set(id, { ...task, open: this.#tasks.get(id)?.open ?? new OpenConnections() })
+  }
+
+  /** Refuses new connections at once. Resolves when the open connections have closed. */
+  async remove(id: string): Promise<void> {
+    const task = this.#tasks.get(id)
+    this.#tasks.delete(id)
+    await task?.open.closed()
+  }
+
+  /** The stream emits `connect`, or closes with the reason in `errored`. @throws {Error} if there is no such task or port */
+  connect(id: string, ref: PortRef): Duplex {
+    const task = this.#tasks.get(id)
+    if (task === undefined) throw new Error(`task ${id} takes no connections`)
+    const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
+    if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
+    const stream = ref.protocol === 'udp' ? connectUdp(at) : connect({ ...at, allowHalfOpen: true, noDelay: true })
+    task.open.add(stream.on('error', ignore))
+    return stream
+  }
+}
+
+function undeclared({ ownHost }: LocalTask, { target = 0 }: PortRef): HostPort | undefined {
+  return ownHost === undefined || target < 1 || target > 65_535 ? undefined : { host: ownHost, port: target }
+}
+
+/** Replies that wait for a slow tunnel. Further replies are dropped, as a network would drop them. */
+const repliesMax = 256
+
+/** A connected UDP socket as a stream of datagrams. */
+function connectUdp({ host, port }: HostPort): Duplex {
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
+  const flow = new Duplex({
+    objectMode: true,
+    read: ignore,
+    write: (datagram: Buffer, _encoding, done) => socket.send(datagram, done),
+    destroy: (error, done) => void socket.close(() => done(error)),
+  })
+  socket.on('message', (datagram) => flow.readableLength < repliesMax && flow.push(datagram))
+  socket.on('error', (error) => flow.destroy(error))
+  socket.on('connect', () => flow.emit('connect')).connect(port, host)
+  return flow
+}

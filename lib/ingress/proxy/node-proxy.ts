@@ -1,0 +1,178 @@
+/** The proxy of one node. Its public methods are the calls that its peer makes. */
+import type { Socket } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
+import { Balancer, RouteTable } from '../../discovery/index.js'
+import type { RouteUpdate } from '../../model/service-route.js'
+import type { Call } from '../channel.js'
+import type { Surroundings } from '../surroundings.js'
+import type { Ticket } from '../tickets.js'
+import type { TunnelUser } from '../tunnel/tunnel.js'
+import { Tunnels } from '../tunnel/tunnels.js'
+import { Counters, type ProxyContext, type ProxyPart } from './context.js'
+import { Dialer } from './dialer.js'
+import { Listeners } from './listeners.js'
+import { type LocalTask, LocalTasks } from './local-tasks.js'
+import { OpenConnections } from './open-connections.js'
+import { type Obstacle, PublishedPorts } from './published-ports.js'
+import { ignore, splice } from './splice.js'
+
+export interface ProxyIdentity {
+  readonly cluster: string
+  /** The node's id and name. */
+  readonly node: string
+  readonly name: string
+}
+
+/** The calls that a proxy makes to its peer. */
+export interface PeerCalls {
+  fetchTicket(node: string, address: string): Promise<Ticket>
+  warn(fields: Readonly<Record<string, unknown>>, message: string): void
+  report(metrics: Readonly<Record<string, number>>): void
+}
+
+export class NodeProxy {
+  readonly #peer: Call<PeerCalls>
+  readonly #context: ProxyContext
+  readonly #tunnels: Tunnels
+  readonly #published: PublishedPorts
+  readonly #parts: readonly ProxyPart[]
+  /** Connections from other nodes to the tasks of this node. */
+  readonly #served = new OpenConnections()
+  readonly #ticker = setInterval(() => this.#tick(), 1_000)
+  #surroundings: Surroundings | undefined
+  #reported: unknown
+
+  constructor({ cluster, node, name }: ProxyIdentity, peer: Call<PeerCalls>) {
+    this.#peer = peer
+    const [routes, local, counters] = [new RouteTable(), new LocalTasks(), new Counters()]
+    const balancer = new Balancer(routes, Math.random)
+    this.#tunnels = new Tunnels({
+      fetchTicket: (other, address) => peer('fetchTicket', other, address),
+      userFor: (other) => this.#tunnelUser(other),
+      lost: () => counters.add('lost_tunnels'),
+      isSilent: (other) => balancer.silentNodes.has(other),
+    })
+    const warn = (message: string): void => void peer('warn', {}, message).catch(ignore)
+    this.#context = {
+      routes,
+      balancer,
+      local,
+      counters,
+      dialer: new Dialer({ node, routes, balancer, local, counters, tunnels: this.#tunnels }),
+      listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
+      publishAddress: () => this.#surroundings?.publishAddress,
+    }
+    this.#published = new PublishedPorts(this.#context)
+    this.#parts = [this.#published]
+  }
+
+  setRoutes(update: RouteUpdate): void {
+    this.#context.routes.apply(update)
+    this.#refresh()
+  }
+
+  setSurroundings(surroundings: Surroundings): void {
+    this.#surroundings = surroundings
+    this.#context.balancer.silentNodes = surroundings.silentNodes
+    this.#refresh()
+  }
+
+  /** @param task Undefined once the task has ended. */
+  setTask(id: string, task: LocalTask | undefined): void {
+    if (task === undefined) void this.drain(id)
+    else this.#context.local.set(id, task)
+    this.#refresh()
+  }
+
+  /** The drain barrier. Each node confirms by closing its connections to the task; a dead node's tunnel closes by itself. */
+  async drain(task: string): Promise<void> {
+    const closed = this.#context.local.remove(task)
+    this.#tunnels.announceDrain(task)
+    this.#context.dialer.withdraw(task)
+    this.#refresh()
+    await closed
+  }
+
+  findObstacle(service: string): Promise<Obstacle | undefined> {
+    return this.#published.findObstacle(service)
+  }
+
+  async acceptTunnel(node: string, ticket: Ticket, socket: Socket): Promise<void> {
+    socket.on('error', ignore)
+    // Node keeps reading from a socket that it has handed over, until the receipt arrives. One round trip later it has stopped.
+    await this.#peer('report', this.#metrics())
+    await this.#tunnels.accept(node, ticket, socket)
+  }
+
+  dismiss(nodes: readonly string[]): void {
+    for (const node of nodes) this.#tunnels.close(node)
+  }
+
+  /** Closes the published ports. Other parts go on, because draining tasks may still call other services. */
+  stopListening(): void {
+    this.#context.listeners.closeShared()
+  }
+
+  /** Closes all ports, and resolves when all connections have closed. */
+  async finish(): Promise<void> {
+    this.#context.listeners.close()
+    for (const part of this.#parts) part.finish?.()
+    await this.#context.listeners.clients.closed()
+    await this.#served.closed()
+    await this.#tunnels.end()
+  }
+
+  /** Closes every socket at once. */
+  stop(): void {
+    clearInterval(this.#ticker)
+    this.#context.listeners.close()
+    this.#context.listeners.clients.destroy()
+    this.#tunnels.stop()
+  }
+
+  #refresh(): void {
+    const hasTasks = this.#context.local.all.size > 0
+    this.#tunnels.keep((hasTasks && this.#surroundings?.mustDial) || new Map())
+    for (const part of this.#parts) part.refresh()
+  }
+
+  #tunnelUser(node: string): TunnelUser {
+    const { routes, local, dialer, counters } = this.#context
+    return {
+      serve: (task, port, stream, accept) => {
+        this.#served.add(stream)
+        try {
+          const upstream = local.connect(task, port)
+          const abandon = (): unknown => upstream.destroy()
+          stream.on('close', abandon)
+          upstream.on('error', (error) => stream.destroy(error))
+          upstream.on('connect', () => {
+            accept()
+            splice(stream.off('close', abandon), upstream)
+          })
+        } catch (error) {
+          stream.destroy(error as Error)
+        }
+      },
+      // A node speaks only for its own tasks.
+      draining: (task) => routes.task(task)?.node === node && dialer.withdraw(task),
+      malformed: () => counters.add('malformed_frames'),
+    }
+  }
+
+  #tick(): void {
+    this.#tunnels.tick()
+    const metrics = this.#metrics()
+    if (!isDeepStrictEqual(metrics, this.#reported)) this.#peer('report', metrics).catch(ignore)
+    this.#reported = metrics
+  }
+
+  #metrics(): Readonly<Record<string, number>> {
+    return {
+      ...this.#context.counters.metrics(),
+      skein_ingress_open_connections: this.#context.listeners.clients.size,
+      skein_ingress_tunnels: this.#tunnels.size,
+      skein_ingress_pid: process.pid,
+    }
+  }
+}

@@ -1,0 +1,38 @@
+/** What a proxy needs to know about the other nodes. Pure. */
+import { parseHostPort } from '../base/host-port.js'
+
+export interface Member {
+  readonly id: string
+  /** host:port, or '' for a peer that only dials out. Undefined while unknown. */
+  readonly address: string | undefined
+  readonly state: string
+}
+
+export interface Surroundings {
+  /** The address of ports that name none. Undefined means all addresses. */
+  readonly publishAddress: string | undefined
+  readonly silentNodes: ReadonlySet<string>
+  /** The addresses of the nodes that cannot dial this node. */
+  readonly mustDial: ReadonlyMap<string, string>
+}
+
+export function surroundingsOf(
+  self: { readonly id: string; readonly address: string },
+  members: readonly Member[],
+  publishAddress?: string,
+): Surroundings {
+  const others = members.filter(({ id }) => id !== self.id).map((each) => ({ ...each, address: each.address ?? '' }))
+  const dialled = self.address === '' ? others.filter(({ state, address }) => state === 'alive' && address !== '') : []
+  return {
+    publishAddress: publishAddress ?? ownLoopback(self.address, others),
+    silentNodes: new Set(others.filter(({ state }) => state !== 'alive').map(({ id }) => id)),
+    mustDial: new Map(dialled.map(({ id, address }) => [id, address])),
+  }
+}
+
+/** Peers on 127.0.0.1, 127.0.0.2 and so on stand for separate machines, so each publishes on its own address only. */
+function ownLoopback(address: string, others: readonly { readonly address: string }[]): string | undefined {
+  if (!address.startsWith('127.')) return undefined
+  const isNumbered = (each: string): boolean => each.startsWith('127.') && !each.startsWith('127.0.0.1:')
+  return isNumbered(address) || others.some((each) => isNumbered(each.address)) ? parseHostPort(address)?.host : undefined
+}
