@@ -301,6 +301,7 @@ export class TaskRunner {
     const onChange = (fault: string | undefined): void => {
       if (fault !== undefined) logger.warn({ task: task.id, why: fault }, 'a task failed a health probe')
       this.#isUnhealthy = fault !== undefined
+      this.#options.traffic?.setHealth(task.id, this.#isUnhealthy ? 'unhealthy' : 'healthy')
       healthChanged()
     }
     const result = await watchHealth(

@@ -49,7 +49,11 @@ export class Balancer {
   }
 
   avoid(task: string, untilMs: number): void {
-    if (this.#routes.task(task) !== undefined) this.#avoidedUntilMs.set(task, untilMs)
+    if (this.#routes.task(task) !== undefined && !this.isAvoided(task, untilMs)) this.#avoidedUntilMs.set(task, untilMs)
+  }
+
+  isAvoided(task: string, nowMs: number): boolean {
+    return (this.#avoidedUntilMs.get(task) ?? 0) > nowMs
   }
 
   /** Never picks this task again. Its node reports a drain before the routes do, and also while the managers are away. */

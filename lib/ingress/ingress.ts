@@ -111,6 +111,14 @@ export class Ingress implements TaskTraffic {
     if (this.#needsProxyFor(local)) this.#startProxy()
   }
 
+  setHealth(id: string, health: 'healthy' | 'unhealthy'): void {
+    const was = this.#tasks.get(id)
+    if (was === undefined) return
+    const local = { ...was, isUnhealthy: health === 'unhealthy' }
+    this.#tasks.set(id, local)
+    this.#send('setTask', id, local)
+  }
+
   drain(task: string, signal: AbortSignal): Promise<void> | undefined {
     if (!this.#tasks.delete(task) || this.#proxy === undefined) return undefined
     return this.#atMost(drainMs, this.#proxy.call('drain', task), signal)

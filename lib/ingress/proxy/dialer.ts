@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
 import type { Balancer, Choice, PortRef, RouteTable } from '../../discovery/index.js'
 import type { TaskRoute } from '../../model/service-route.js'
+import type { Notice } from '../tunnel/tunnel.js'
 import type { Tunnels } from '../tunnel/tunnels.js'
 import type { Counters } from './context.js'
 import type { LocalTasks } from './local-tasks.js'
@@ -38,6 +39,8 @@ const holdMs = 5_000
 const attemptMs = 1_500
 /** A task is avoided for this long after a failed attempt, plus twice the time that the attempt has wasted. */
 const avoidMs = 50
+/** Longer than the second between two notices about an unhealthy task. */
+const unhealthyMs = 1_500
 const pauseMs = { first: 10, most: 200 }
 
 export class Dialer {
@@ -85,6 +88,7 @@ export class Dialer {
   open({ id, node, address }: Located, port: PortRef): Promise<Duplex> {
     const { node: self, local, tunnels, balancer } = this.#world
     const beganMs = performance.now()
+    const request = { task: id, port, isLastResort: balancer.isAvoided(id, beganMs) }
     return new Promise((resolve, reject) => {
       let stream: Duplex | undefined
       let isSettled = false
@@ -107,7 +111,7 @@ export class Dialer {
       const timer = setTimeout(() => fail(new Error(`task ${id} did not answer within ${attemptMs} ms`)), attemptMs)
       try {
         if (node === self) watch(local.connect(id, port))
-        else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(id, port)), fail)
+        else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(request)), fail)
       } catch (error) {
         fail(error)
       }
@@ -123,9 +127,10 @@ export class Dialer {
     return () => this.#observers.delete(observer)
   }
 
-  /** The task's node has announced its drain. */
-  withdraw(task: string): void {
-    this.#world.balancer.withdraw(task)
+  /** Takes a notice from the task's own node. */
+  notice(task: string, notice: Notice): void {
+    if (notice === 'draining') this.#world.balancer.withdraw(task)
+    else this.#world.balancer.avoid(task, performance.now() + unhealthyMs)
     this.#notify(task)
   }
 

@@ -24,6 +24,8 @@ export interface LocalTask {
   readonly ports: readonly LocalPort[]
   /** A container's own address, on which undeclared ports are reached too. */
   readonly ownHost: string | undefined
+  /** Its last health probe failed. */
+  readonly isUnhealthy?: boolean
 }
 
 export class LocalTasks {

@@ -6,7 +6,7 @@ import type { RouteUpdate } from '../../model/service-route.js'
 import type { Call } from '../channel.js'
 import type { Surroundings } from '../surroundings.js'
 import type { Ticket } from '../tickets.js'
-import type { TunnelUser } from '../tunnel/tunnel.js'
+import type { Notice, TunnelUser } from '../tunnel/tunnel.js'
 import { Tunnels } from '../tunnel/tunnels.js'
 import { Counters, type ProxyContext, type ProxyPart } from './context.js'
 import { Dialer } from './dialer.js'
@@ -81,14 +81,14 @@ export class NodeProxy {
   setTask(id: string, task: LocalTask | undefined): void {
     if (task === undefined) void this.drain(id)
     else this.#context.local.set(id, task)
+    if (task?.isUnhealthy === true) this.#announce(id, 'unhealthy')
     this.#refresh()
   }
 
   /** The drain barrier. Each node confirms by closing its connections to the task; a dead node's tunnel closes by itself. */
   async drain(task: string): Promise<void> {
     const closed = this.#context.local.remove(task)
-    this.#tunnels.announceDrain(task)
-    this.#context.dialer.withdraw(task)
+    this.#announce(task, 'draining')
     this.#refresh()
     await closed
   }
@@ -130,6 +130,11 @@ export class NodeProxy {
     this.#tunnels.stop()
   }
 
+  #announce(task: string, notice: Notice): void {
+    this.#tunnels.announce(task, notice)
+    this.#context.dialer.notice(task, notice)
+  }
+
   #refresh(): void {
     const hasTasks = this.#context.local.all.size > 0
     this.#tunnels.keep((hasTasks && this.#surroundings?.mustDial) || new Map())
@@ -139,9 +144,10 @@ export class NodeProxy {
   #tunnelUser(node: string): TunnelUser {
     const { routes, local, dialer, counters } = this.#context
     return {
-      serve: (task, port, stream, accept) => {
+      serve: ({ task, port, isLastResort }, stream, accept) => {
         this.#served.add(stream)
         try {
+          if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
           const upstream = local.connect(task, port)
           const abandon = (): unknown => upstream.destroy()
           stream.on('close', abandon)
@@ -155,13 +161,14 @@ export class NodeProxy {
         }
       },
       // A node speaks only for its own tasks.
-      draining: (task) => routes.task(task)?.node === node && dialer.withdraw(task),
+      notice: (task, notice) => routes.task(task)?.node === node && dialer.notice(task, notice),
       malformed: () => counters.add('malformed_frames'),
     }
   }
 
   #tick(): void {
     this.#tunnels.tick()
+    for (const [id, task] of this.#context.local.all) if (task.isUnhealthy === true) this.#announce(id, 'unhealthy')
     const metrics = this.#metrics()
     if (!isDeepStrictEqual(metrics, this.#reported)) this.#peer('report', metrics).catch(ignore)
     this.#reported = metrics

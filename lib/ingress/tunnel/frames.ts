@@ -15,7 +15,9 @@ export const frame = {
   ping: 7,
   pong: 8,
   /** The task named in the payload is about to stop. */
-  drain: 9,
+  draining: 9,
+  /** The task named in the payload fails its health probe. Repeated every second while that is so. */
+  unhealthy: 10,
 } as const
 
 export const headerBytes = 9

@@ -5,11 +5,20 @@ import { boolean, natural, object, oneOf, optional, string } from '../../wire/de
 import { FrameReader, frame, headerOf } from './frames.js'
 import { TunnelStream } from './stream.js'
 
+export interface OpenRequest {
+  readonly task: string
+  readonly port: PortRef
+  /** The opening node has no better task, and takes this one even if it is unhealthy. */
+  readonly isLastResort: boolean
+}
+
+/** What a node announces about one of its tasks. */
+export type Notice = 'draining' | 'unhealthy'
+
 export interface TunnelUser {
   /** Connects `stream` to a task of this node. Calls `accept` before it writes, or destroys the stream with the reason. */
-  serve(task: string, port: PortRef, stream: Duplex, accept: () => void): void
-  /** A task of the other node is about to stop. */
-  draining(task: string): void
+  serve(request: OpenRequest, stream: Duplex, accept: () => void): void
+  notice(task: string, notice: Notice): void
   /** The other end broke the protocol, and the tunnel closes. */
   malformed(): void
 }
@@ -21,6 +30,7 @@ const nothing = Buffer.alloc(0)
 
 const readOpen = object({
   task: string,
+  isLastResort: boolean,
   port: object({ protocol: oneOf('tcp', 'udp'), name: optional(string), target: optional(natural), isOnly: optional(boolean) }),
 })
 
@@ -55,15 +65,15 @@ export class Tunnel {
   }
 
   /** The stream emits `connect`, or closes with the reason in `errored`. */
-  open(task: string, port: PortRef): Duplex {
+  open(request: OpenRequest): Duplex {
     do this.#nextId = (this.#nextId + 2) >>> 0
     while (this.#streams.has(this.#nextId))
-    this.#send(frame.open, this.#nextId, Buffer.from(JSON.stringify({ task, port })))
-    return this.#add(this.#nextId, port)
+    this.#send(frame.open, this.#nextId, Buffer.from(JSON.stringify(request)))
+    return this.#add(this.#nextId, request.port)
   }
 
-  announceDrain(task: string): void {
-    this.#send(frame.drain, 0, Buffer.from(task))
+  announce(task: string, notice: Notice): void {
+    this.#send(frame[notice], 0, Buffer.from(task))
   }
 
   /** Call once a second. */
@@ -96,16 +106,17 @@ export class Tunnel {
   #receive(type: number, id: number, payload: Buffer): void {
     if (type === frame.open) this.#serve(id, payload)
     else if (type === frame.ping) this.#send(frame.pong, 0)
-    else if (type === frame.drain) this.#user.draining(payload.toString())
+    else if (type === frame.draining) this.#user.notice(payload.toString(), 'draining')
+    else if (type === frame.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
     else this.#streams.get(id)?.receive(type, payload)
   }
 
   #serve(id: number, payload: Buffer): void {
     if (this.#streams.has(id)) throw new RangeError(`stream ${id} is open already`)
-    const { task, port } = readOpen(JSON.parse(payload.toString()), 'open')
-    const stream = this.#add(id, port)
+    const request = readOpen(JSON.parse(payload.toString()), 'open')
+    const stream = this.#add(id, request.port)
     if (this.#streams.size > streamsMax) stream.destroy(new Error(`the tunnel has ${streamsMax} connections already`))
-    else this.#user.serve(task, port, stream, () => this.#send(frame.accept, id))
+    else this.#user.serve(request, stream, () => this.#send(frame.accept, id))
   }
 
   /** All frames of one turn of the event loop leave in one write. */

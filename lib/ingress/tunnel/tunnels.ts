@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Ticket } from '../tickets.js'
 import { acceptTunnel, dialTunnel } from './handshake.js'
-import { Tunnel, type TunnelUser } from './tunnel.js'
+import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
 
 export interface TunnelsWorld {
   fetchTicket(node: string, address: string): Promise<Ticket>
@@ -45,8 +45,8 @@ export class Tunnels {
     this.#add(node, await acceptTunnel(socket, ticket), 'listener')
   }
 
-  announceDrain(task: string): void {
-    for (const tunnel of [...this.#open.values()].flat()) tunnel.announceDrain(task)
+  announce(task: string, notice: Notice): void {
+    for (const tunnel of [...this.#open.values()].flat()) tunnel.announce(task, notice)
   }
 
   /** Call once a second. */
