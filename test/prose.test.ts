@@ -4,16 +4,6 @@ import type { Command } from 'commander'
 import t from 'tap'
 import { exitCodes } from '../lib/cli/index.js'
 import { buildProgram } from '../lib/cli/program.js'
-import {
-  knownDeployKeys,
-  knownLimitKeys,
-  knownNetworkKeys,
-  knownNetworkUseKeys,
-  knownPayloadUseKeys,
-  knownReservationKeys,
-  knownServiceKeys,
-  knownTopLevelKeys,
-} from '../lib/compose/keys.js'
 import { sessionlessMs } from '../lib/dispatcher/node-verdicts.js'
 import { createPeer } from '../lib/index.js'
 import { defaultClusterSettings } from '../lib/model/cluster.js'
@@ -56,29 +46,6 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
   t.strictSame(documented.sort(), there.sort())
   const codes = [...page('cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
   t.strictSame(codes, Object.values(exitCodes))
-})
-
-t.test('stack-files.md names every key that is reported and no other', async (t) => {
-  const rows = [
-    ...page('stack-files').matchAll(
-      /^\| (?:top level|a service|a service, with what to use instead|`networks` at the top level|`networks` of a service|`secrets` and `configs` of a service|`deploy[a-z.]*`) \| (.+) \|$/gm,
-    ),
-  ]
-  const documented = rows.map(([, keys]) => [...(keys as string).matchAll(/`([a-z0-9_]+)`/g)].map(([, key]) => key as string))
-  t.equal(documented.length, 9)
-  const [topLevel, service, remedied, ...rest] = documented
-  t.strictSame(topLevel?.sort(), Object.keys(knownTopLevelKeys).sort())
-  t.strictSame([...(service ?? []), ...(remedied ?? [])].sort(), Object.keys(knownServiceKeys).sort())
-  for (const [at, keys] of [
-    knownNetworkKeys,
-    knownNetworkUseKeys,
-    knownPayloadUseKeys,
-    knownDeployKeys,
-    knownLimitKeys,
-    knownReservationKeys,
-  ].entries()) {
-    t.strictSame(rest[at]?.sort(), Object.keys(keys).sort())
-  }
 })
 
 t.test('limits.md gives the bounds that hold', async (t) => {

@@ -153,6 +153,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     secrets: {
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
       get: (ref, o) => call('secrets.get', { ref }, o),
+      matches: async (ref, data, o) => await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o),
       list: async (filter = {}, o) => await call('secrets.list', { filter: filterOf('secrets.list', filter) }, o),
       async update(ref, change, o) {
         refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data'])

@@ -63,6 +63,7 @@ export interface ControlVerbs {
   'tasks.why': [{ readonly ref: string }, Why]
   'secrets.create': [NewPayload, Secret]
   'secrets.get': [{ readonly ref: string }, Secret]
+  'secrets.matches': [{ readonly ref: string; readonly data: Uint8Array }, boolean]
   'secrets.list': [{ readonly filter: Filter }, List<Secret>]
   'secrets.update': [{ readonly ref: string; readonly labels: Readonly<Record<string, string | null>> }, Secret]
   'secrets.remove': [{ readonly ref: string }, null]
@@ -158,6 +159,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'tasks.get',
   'tasks.why',
   'secrets.get',
+  'secrets.matches',
   'secrets.list',
   'configs.get',
   'configs.list',
@@ -236,6 +238,7 @@ const verbSchemas = {
   'tasks.why': byRef,
   'secrets.create': newPayload,
   'secrets.get': byRef,
+  'secrets.matches': v.strictObject({ ref, data: bytes }),
   'secrets.list': v.strictObject({ filter }),
   'secrets.update': v.strictObject({ ref, labels: labelChanges }),
   'secrets.remove': byRef,

@@ -354,6 +354,8 @@ export interface Secrets {
   create(spec: SecretSpec, o?: Call): Promise<Secret>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Secret>
+  /** Whether the secret has exactly this value. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key) */
+  matches(ref: string, data: Uint8Array | string, o?: Call): Promise<boolean>
   list(filter?: Filter, o?: Call): Promise<List<Secret>>
   /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>

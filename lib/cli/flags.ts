@@ -9,6 +9,22 @@ export function count(text: string): number {
   throw new InvalidArgumentError('Expected a whole number from 0.')
 }
 
+export function integer(text: string): number {
+  if (/^-?\d{1,15}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Expected a whole number.')
+}
+
+export function ratio(text: string): number {
+  if (/^\d?\.?\d{1,9}$/.test(text) && Number(text) <= 1) return Number(text)
+  throw new InvalidArgumentError('Expected a number from 0 to 1, as 0.2.')
+}
+
+/** Docker reads the digits as octal, with or without the leading 0. */
+export function fileMode(text: string): number {
+  if (/^0?[0-7]{3,4}$/.test(text)) return Number.parseInt(text, 8)
+  throw new InvalidArgumentError('Expected permission bits, as 0440.')
+}
+
 export function duration(text: string): number {
   const durationMs = parseDurationMs(text)
   if (durationMs !== undefined) return durationMs

@@ -20,12 +20,9 @@ const commands: ReadonlyMap<string, string> = new Map([
 const options: ReadonlyMap<string, string> = new Map([
   ['--availability', 'skein node drain, pause or activate'],
   ['--env-remove', '--env-rm'],
+  ['--restart', '--restart-condition'],
+  ['--with-registry-auth', 'skein registry login stores the credentials once for the whole cluster'],
   ['--filter', 'add --format json, and choose by a tool for JSON'],
-  ['--image', 'tasks are processes: the command to run stands after --'],
-  ['--mode', 'services have a number of --replicas; there are no others yet'],
-  ['--mount', 'tasks see the files of their node; --config and --secret bring files along'],
-  ['--publish', 'tasks listen on their node itself; skein service endpoints NAME says where'],
-  ['--user', 'tasks run as the user of their peer'],
 ])
 
 /** A hint to add to a usage error, if there is one. */

@@ -2,8 +2,8 @@ import { isSkeinError, type SkeinError } from '../base/errors.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Field } from './fields.js'
-import { type Findings, type Note, pathTo } from './notes.js'
-import { entryOf, type Source, type SourceEntry } from './source.js'
+import { type Findings, type Note, type Place, pathTo, refuse } from './notes.js'
+import { fieldAt } from './readers.js'
 
 /** Maps a prefix of a spec path to the stack file key that it came from. */
 const keyOfSpecPath: readonly (readonly [string, string])[] = [
@@ -11,6 +11,22 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.resources.reserve.memoryBytes', 'deploy.resources.reservations.memory'],
   ['task.resources.limit.cpus', 'deploy.resources.limits.cpus'],
   ['task.resources.limit.memoryBytes', 'deploy.resources.limits.memory'],
+  ['task.resources.limit.pids', 'deploy.resources.limits.pids'],
+  ['task.image', 'image'],
+  ['task.mounts', 'volumes'],
+  ['task.health.command', 'healthcheck.test'],
+  ['task.health.http', 'healthcheck.x-skein-http'],
+  ['task.health.tcp', 'healthcheck.x-skein-tcp'],
+  ['task.health', 'healthcheck'],
+  ['task.container.aliases', 'networks'],
+  ['task.container.dns.servers', 'dns'],
+  ['task.container.dns.search', 'dns_search'],
+  ['task.container.dns.options', 'dns_opt'],
+  ['task.container.groups', 'group_add'],
+  ['task.container.hosts', 'extra_hosts'],
+  ['task.container.securityOptions', 'security_opt'],
+  ['task.container.shmBytes', 'shm_size'],
+  ['task.container.', ''],
   ['task.command', 'command'],
   ['task.driver', 'x-skein-driver'],
   ['task.env', 'environment'],
@@ -22,6 +38,18 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.stopSignal', 'stop_signal'],
   ['task.workingDir', 'working_dir'],
   ['mode.replicas', 'deploy.replicas'],
+  ['mode.job.completions', 'deploy.replicas'],
+  ['mode.job.parallel', 'deploy.x-skein-parallel'],
+  ['mode.schedule', 'deploy.x-skein-schedule'],
+  ['ports', 'ports'],
+  ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
+  ['update', 'deploy.update_config'],
+  ['rollback.progressDeadlineMs', 'deploy.rollback_config.x-skein-progress-deadline'],
+  ['rollback', 'deploy.rollback_config'],
+  ['availability.minRunning', 'deploy.x-skein-min-running'],
+  ['availability', 'deploy.x-skein-min-running'],
+  ['dependsOn', 'depends_on'],
+  ['preDeploy', 'x-skein-pre-deploy'],
   ['labels', 'deploy.labels'],
   ['placement.constraints', 'deploy.placement.constraints'],
   ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],
@@ -48,11 +76,11 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     if (leftOut.has(`${part}.${key}`)) return
     leftOut.add(`${part}.${key}`)
     rest = without(rest, part, key)
-    const [prefix, keyPath] = keyOfSpecPath.find(([beginning]) => specPath.startsWith(beginning)) ?? [specPath, '']
-    const path = keyPath === '' ? service.path : `${pathTo(service.path, keyPath)}${specPath.slice(prefix.length)}`
+    const keyPath = keyPathOf(specPath)
+    const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
     const why = error.message.startsWith(`${specPath}: `) ? error.message.slice(specPath.length + 2) : error.message
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
-    findings.problems.push({ path, line: lineAt(service.source, keyPath) ?? service.line, why })
+    findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
 }
 
@@ -70,18 +98,26 @@ function without(spec: ServiceSpec, part: string, key: string): ServiceSpec {
   const parts: Record<string, unknown> = { ...spec }
   const inner = parts[part]
   if (part === 'name') parts[part] = 'name'
+  else if (key === 'image') parts[part] = { ...spec.task, image: 'image' }
+  else if (!['task', 'labels', 'placement', 'restart'].includes(part)) parts[part] = undefined
   else if (typeof inner === 'object' && inner !== null) parts[part] = { ...inner, [key]: undefined }
   return parts as unknown as ServiceSpec // the same object without one part
 }
 
-function lineAt(source: Source, path: string): number | undefined {
-  let line: number | undefined
-  let here: Source | undefined = source
-  for (const key of path.split('.')) {
-    const entry: SourceEntry | undefined = here && entryOf(here, key)
-    if (entry === undefined) return line
-    line = entry.line
-    here = entry.value
+function keyPathOf(specPath: string): string {
+  const [prefix, keyPath] = keyOfSpecPath.find(([beginning]) => specPath.startsWith(beginning)) ?? [specPath, '']
+  const rest = specPath.slice(prefix.length)
+  if (prefix === 'task.env' || prefix === 'labels') return keyPath + rest // the user chose these keys
+  // `startPeriodMs` is `start_period`.
+  return keyPath + rest.replace(/Ms$/, '').replace(/(?<=[a-z])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+}
+
+/** Runs one of the cluster's validations locally, so that the error can name the file and line. */
+export function askModel<Value>(place: Place, check: () => Value, findings: Findings): Value | undefined {
+  try {
+    return check()
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC') && !isSkeinError(error, 'ERR_SKEIN_TOO_LARGE')) throw error
+    return refuse(place, error.message.replace(/^: /, ''), findings)
   }
-  return line
 }

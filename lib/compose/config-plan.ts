@@ -7,9 +7,9 @@ export interface ConfigPlan<Current> {
   readonly create: readonly StackConfig[]
   /** Existing configs with the same data but different labels. A null value removes a label. */
   readonly relabel: readonly { readonly current: Current; readonly labels: Readonly<Record<string, string | null>> }[]
-  /** Existing configs with different data. Config data is immutable, so these block the deploy. */
+  /** Existing configs with different data. Config data is immutable, so the new data need another name. */
   readonly differing: readonly Current[]
-  /** Existing configs that do not belong to this stack. These also block the deploy. */
+  /** Existing configs that do not belong to this stack. These block the deploy. */
   readonly taken: readonly Current[]
 }
 

@@ -52,7 +52,8 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
 
 /** The desired spec, with the current replica count if the file gives none, and the current order of unordered lists. */
 function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
-  const { task, placement, mode = current.mode } = desired
+  const isReplicated = current.mode?.replicas !== undefined
+  const { task, placement, mode = isReplicated ? current.mode : undefined } = desired
   const networks = inOrderOf(current.task.networks, task.networks)
   const secrets = inOrderOf(current.task.secrets, task.secrets)
   const configs = inOrderOf(current.task.configs, task.configs)

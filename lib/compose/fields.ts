@@ -2,7 +2,7 @@ import { parseDurationMs } from './duration.js'
 import type { KnownKeys } from './keys.js'
 import { parseMemoryBytes } from './memory.js'
 import { nearest } from './nearest.js'
-import { type Findings, pathTo } from './notes.js'
+import { type Findings, pathTo, report } from './notes.js'
 import { isNothing, type Source } from './source.js'
 
 /** A value with its location in the file. Every reader returns undefined after recording a problem. */
@@ -28,7 +28,7 @@ export function readMap(field: Field, honoured: Readers, known: KnownKeys, findi
     if (Object.hasOwn(honoured, key)) honoured[key]?.(child)
     else if (Object.hasOwn(known, key)) {
       // An empty key requests no feature, so there is nothing to report.
-      if (!isNothing(value)) findings.notHonoured.push({ path: child.path, line, why: known[key] as string })
+      if (!isNothing(value)) report(child, known[key] as string, findings)
     } else if (!key.startsWith('x-') || key.startsWith('x-skein-')) {
       const meant = nearest(key, [...Object.keys(honoured), ...Object.keys(known)])
       const remedy = meant === undefined ? 'remove it, or begin it with `x-`' : `did you mean \`${meant}\`?`
@@ -64,13 +64,6 @@ export function readFlag(field: Field, findings: Findings): boolean | undefined 
   const text = field.source.kind === 'scalar' ? field.source.text.toLowerCase() : ''
   if (['true', 'yes', 'on'].includes(text)) return true
   return ['false', 'no', 'off'].includes(text) ? false : wrong(field, 'true or false', findings)
-}
-
-/** Wraps a reader to skip an empty key, such as a key whose children are all commented out. */
-export function unlessNothing(read: (field: Field) => void): (field: Field) => void {
-  return (field) => {
-    if (!isNothing(field.source)) read(field)
-  }
 }
 
 /** Reads a non-negative integer. Accepts strings, because `${REPLICAS}` yields one. */

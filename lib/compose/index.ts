@@ -6,6 +6,7 @@
  * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
  */
+export type { StackBuild } from './build.js'
 export { type ConfigPlan, configPlan } from './config-plan.js'
 export { type DeployPlan, deployPlan, namespaceLabel } from './deploy-plan.js'
 export { parseDurationMs } from './duration.js'

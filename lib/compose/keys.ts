@@ -1,44 +1,70 @@
-/**
- * Keys of the Compose specification that this version does not honour, with an alternative where one exists. A key that is
- * neither listed here nor honoured is an error.
- */
+/** Keys of the Compose specification that have no effect, each with the reason. A key that is neither here nor read is an error. */
 export type KnownKeys = Readonly<Record<string, string>>
 
-const later = 'not honoured by this version'
-
-function known(names: string, remedies: KnownKeys = {}): KnownKeys {
-  const keys: Record<string, string> = {}
-  for (const name of names.split(' ')) keys[name] = later
-  for (const [name, remedy] of Object.entries(remedies)) keys[name] = `${later}: ${remedy}`
-  return keys
+/** @param reasons Each key is a list of names, separated by spaces. */
+function known(reasons: KnownKeys): KnownKeys {
+  return Object.fromEntries(Object.entries(reasons).flatMap(([names, reason]) => names.split(' ').map((name) => [name, reason])))
 }
 
-export const knownTopLevelKeys = known('models volumes')
+const noPlugins = 'skein runs no Compose plugins or model runners'
+const noDevices = 'the scheduler does not count devices; use `devices` and a constraint on a node label'
+const noFixedAddress = 'tasks get new addresses when they are replaced; use the name of the service'
 
-export const knownServiceKeys = known(
-  'annotations attach blkio_config build cap_add cap_drop cgroup cgroup_parent cgroupns_mode container_name cpu_count cpu_percent ' +
-    'cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec depends_on develop device_cgroup_rules ' +
-    'devices dns dns_opt dns_search domainname expose external_links extra_hosts gpus group_add healthcheck hostname init ipc ' +
-    'isolation links logging mac_address mem_swappiness memswap_limit models network_mode oom_kill_disable oom_score_adj ' +
-    'pid pids_limit platform ports post_start pre_stop privileged provider pull_policy pull_refresh_after read_only runtime ' +
-    'security_opt shm_size stdin_open storage_opt sysctls tmpfs tty ulimits use_api_socket user userns_mode uts volumes volumes_from',
-  {
-    cpus: 'use `deploy.resources.limits.cpus`',
-    label_file: 'use `deploy.labels`',
-    labels: 'labels of containers; for labels of the service use `deploy.labels`',
-    mem_limit: 'use `deploy.resources.limits.memory`',
-    mem_reservation: 'use `deploy.resources.reservations.memory`',
-    restart: 'use `deploy.restart_policy`',
-    scale: 'use `deploy.replicas`',
-  },
-)
+export const knownTopLevelKeys = known({ models: noPlugins })
 
-export const knownDeployKeys = known('endpoint_mode rollback_config update_config')
-export const knownLimitKeys = known('pids')
-export const knownReservationKeys = known('devices generic_resources')
-export const knownNetworkKeys = known('attachable driver driver_opts enable_ipv4 enable_ipv6 internal ipam')
-export const knownNetworkUseKeys = known(
-  'aliases driver_opts gw_priority interface_name ipv4_address ipv6_address link_local_ips mac_address priority',
-)
-export const knownPayloadUseKeys = known('uid gid mode')
+export const knownServiceKeys = known({
+  annotations: 'annotations are not passed to the runtime; use `labels`',
+  attach: 'a deploy prints no logs; use `skein service logs`',
+  'blkio_config storage_opt': 'disk use is not limited',
+  'cgroup cgroup_parent cgroupns_mode isolation runtime userns_mode uts': "the default of the node's engine applies",
+  'cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset':
+    'use `deploy.resources.limits.cpus`',
+  credential_spec: 'it applies to Windows containers only',
+  develop: 'files are not watched; deploy again after a change',
+  'device_cgroup_rules gpus': noDevices,
+  domainname: 'write the full name in `hostname`',
+  external_links: 'join a network of the other service, and use its name',
+  mac_address: noFixedAddress,
+  'mem_swappiness memswap_limit oom_kill_disable': 'use `deploy.resources.limits.memory`',
+  'models provider': noPlugins,
+  'post_start pre_stop': 'hooks are not run; use `x-skein-pre-deploy` or the entrypoint',
+  'pull_policy pull_refresh_after': 'each deploy resolves the tag, and nodes pull an image that they lack',
+  use_api_socket: "mount the engine's socket under `volumes`",
+  volume_driver: 'give the volume a `driver` at the top level',
+  volumes_from: 'tasks may run on different nodes; name the volumes in both services',
+})
+
+/** Alternatives for keys that apply to containers only. */
+export const processRemedies = known({
+  build: 'the service runs `command` on the nodes themselves; to build and run a container add `x-skein-driver: docker`',
+  cpus: 'use `deploy.resources.limits.cpus`',
+  'label_file labels': 'labels of containers; for labels of the service use `deploy.labels`',
+  mem_limit: 'use `deploy.resources.limits.memory`',
+  mem_reservation: 'use `deploy.resources.reservations.memory`',
+  restart: 'use `deploy.restart_policy`',
+  scale: 'use `deploy.replicas`',
+})
+
+export const knownBuildKeys = known({
+  'additional_contexts cache_from cache_to entitlements extra_hosts isolation platforms privileged provenance sbom secrets shm_size ssh tags ulimits':
+    'the image is built without this option; if it is needed, build and push the image before the deploy',
+})
+export const knownDeployKeys = known({ endpoint_mode: 'the name of a service resolves to the addresses of its tasks' })
+export const knownReservationKeys = known({ 'devices generic_resources': noDevices })
+export const knownNetworkKeys = known({ 'enable_ipv4 enable_ipv6': 'networks have IPv4 addresses only' })
+export const knownIpamKeys = known({ 'driver options': "the engine's default address management applies" })
+export const knownAddressKeys = known({ 'aux_addresses gateway ip_range': 'each node divides the subnet itself' })
+export const knownNetworkUseKeys = known({
+  'driver_opts gw_priority interface_name priority': "the engine sets up a container's interfaces",
+  'ipv4_address ipv6_address link_local_ips mac_address': noFixedAddress,
+})
+export const knownPortKeys = known({ app_protocol: 'connections are passed on without being read' })
+export const knownMountKeys = known({ consistency: 'it applies to Docker Desktop only', image: 'images cannot be mounted' })
+export const knownBindKeys = known({
+  recursive: 'mounts below the source are always included',
+  selinux: 'files are not relabelled; label them on the node',
+})
+export const knownDependencyKeys = known({
+  restart: 'a service is not restarted with its dependency; use `skein service restart`',
+})
 export const knownNowhere: KnownKeys = {}

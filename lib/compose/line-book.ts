@@ -3,15 +3,20 @@
  * by it afterwards. The lines of the first file keep their numbers.
  */
 export class LineBook {
-  readonly #files: { readonly file: string; readonly linesBefore: number }[] = []
+  readonly #files: { readonly file: string; readonly dir: string; readonly linesBefore: number }[] = []
   #lines = 0
 
   /** Adds a file and returns the number of lines before it. */
-  add(file: string, text: string): number {
+  add(file: string, text: string, dir: string): number {
     const linesBefore = this.#lines
-    this.#files.push({ file, linesBefore })
+    this.#files.push({ file, dir, linesBefore })
     this.#lines += text.split('\n').length
     return linesBefore
+  }
+
+  /** The directory at which a relative path in this line starts. */
+  dirOf(line: number): string {
+    return this.#files.findLast((each) => line > each.linesBefore)?.dir ?? '/'
   }
 
   placeOf(line: number): { readonly file: string; readonly line: number } {

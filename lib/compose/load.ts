@@ -1,8 +1,9 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { SkeinError } from '../base/errors.js'
-import { checkPayload, payloadBytesMax } from '../model/payload.js'
+import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
-import { askModel, type DesiredConfig } from './configs.js'
+import type { StackBuild } from './build.js'
+import { askModel } from './check-spec.js'
 import { type Content, Contents } from './contents.js'
 import { decodeText } from './decode-text.js'
 import type { Environment } from './interpolate.js'
@@ -10,15 +11,18 @@ import type { LineBook } from './line-book.js'
 import { envFileBytesMax } from './load-env-file.js'
 import type { StackNetwork } from './networks.js'
 import type { Findings, Note } from './notes.js'
+import type { DesiredPayload } from './payloads.js'
+import { printStack } from './print-stack.js'
 import { type ReadFile, readAtMost, readStreamAtMost, whyUnreadable } from './read-at-most.js'
 import { textOf } from './services.js'
+import type { SourceMap } from './source.js'
 import { type ParsedStack, readStack } from './stack.js'
 import type { StackText } from './stack-source.js'
 import { Variables } from './variables.js'
 
 export interface LoadStackOptions {
-  /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. */
-  readonly stack: string
+  /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. Default: as in Compose. */
+  readonly stack?: string | undefined
   /** Variables for `${NAME}`; they win over the `.env` in the stack's directory. Default none. */
   readonly env?: Environment
   /** The absolute base for relative file names, and for paths in a stack read from a pipe. Default: `process.cwd()`. */
@@ -27,7 +31,7 @@ export interface LoadStackOptions {
   readonly read?: ReadFile
 }
 
-/** A config that a deploy creates. */
+/** A config or secret that a deploy creates. */
 export interface StackConfig {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -40,6 +44,10 @@ export interface Stack {
   /** Absolute path of the first file; `-` for standard input. */
   readonly file: string
   readonly services: readonly ServiceSpec[]
+  /** The images to build before the services are written. */
+  readonly builds: readonly StackBuild[]
+  /** The secrets that the stack defines, without external ones. */
+  readonly secrets: readonly StackConfig[]
   /** The configs that the stack defines, without external ones. */
   readonly configs: readonly StackConfig[]
   /** The non-external networks that the services use. A deploy creates missing ones before the services. */
@@ -60,16 +68,46 @@ const deviceForm = /^\/(?:dev|proc)\//
 
 /**
  * Reads a stack file, or several as one: a later file adds to the ones before, and wins. Also reads what they refer to: `.env`, env files,
- * files that services extend, and the files of configs. Relative paths start at the directory of the first file.
+ * files that services extend, and the files of secrets and configs. Relative paths start at the directory of the first file.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem of the files in one message: file, line, key path, remedy;
  *   ERR_SKEIN_INVALID_OPTION for the stack's name, and without a file
  * @see Compose specification; Docker's `stack deploy` for merging, names and labels
  */
-export async function loadStack(
+export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
+  const { read = readFileOrStdin } = options
+  const parsed = await parseFiles(file, options)
+  const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }
+  for (const kind of ['secret', 'config'] as const)
+    for (const payload of parsed[`${kind}s`]) payloads[`${kind}s`].push(await readPayload(kind, payload, parsed.findings, read))
+  return { ...accepted(parsed), ...payloads }
+}
+
+/** A stack without the data of its secrets and configs. */
+export interface StackOutline extends Omit<Stack, 'secrets' | 'configs'> {
+  readonly secrets: readonly Omit<StackConfig, 'data'>[]
+  readonly configs: readonly Omit<StackConfig, 'data'>[]
+}
+
+/** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */
+export async function outlineStack(
+  file: string | readonly string[],
+  options: LoadStackOptions,
+): Promise<StackOutline & { readonly text: string }> {
+  const parsed = await parseFiles(file, options)
+  return { ...accepted(parsed), text: printStack(parsed.source as SourceMap, parsed.lines) }
+}
+
+interface ParsedFiles extends ParsedStack {
+  /** As the caller named them. */
+  readonly files: readonly string[]
+  readonly file: Stack['file']
+}
+
+async function parseFiles(
   file: string | readonly string[],
   { stack, env = {}, read = readFileOrStdin, cwd = process.cwd() }: LoadStackOptions,
-): Promise<Stack> {
-  if (!stackNameForm.test(stack)) {
+): Promise<ParsedFiles> {
+  if (stack !== undefined && !stackNameForm.test(stack)) {
     const rule = 'letters, digits, - and _, at most 63, the first a letter or digit'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `stack: expected ${rule}, got "${stack}"`, { option: 'stack', got: stack })
   }
@@ -80,17 +118,46 @@ export async function loadStack(
   const dir = isPipe ? cwd : dirname(resolve(cwd, first))
   const texts: StackText[] = []
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
-  const { services, configs: desired, networks, leftOut, findings, lines } = await readWhole(texts, { stack, dir, env, read })
-  const configs: StackConfig[] = []
-  for (const config of desired) configs.push(await readConfig(config, findings, read))
+  return {
+    ...(await readWhole(texts, { stack, dir, env, read })),
+    files,
+    file: first === standardInput ? first : resolve(cwd, first),
+  }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
+function accepted({
+  name,
+  file,
+  files,
+  services,
+  builds,
+  secrets,
+  configs,
+  networks,
+  leftOut,
+  findings,
+  lines,
+}: ParsedFiles): StackOutline {
   if (findings.problems.length > 0) throw refusal(files, findings.problems, lines)
   const placed = (note: Note): Note => {
     const { file: where, line } = lines.placeOf(note.line)
-    return where === first ? note : { ...note, line, file: where }
+    return where === files[0] ? note : { ...note, line, file: where }
   }
   const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
-  const path = first === standardInput ? first : resolve(cwd, first)
-  return { name: stack, file: path, services, configs, networks, leftOut, notHonoured, warnings }
+  const heads = (payloads: readonly DesiredPayload[]) => payloads.map(({ name, labels }) => ({ name, labels }))
+  return {
+    name,
+    file,
+    services,
+    builds,
+    secrets: heads(secrets),
+    configs: heads(configs),
+    networks,
+    leftOut,
+    notHonoured,
+    warnings,
+  }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>
@@ -105,7 +172,7 @@ async function readWhole(
   for (;;) {
     const contents = new Contents(known)
     const variables = new Variables(env, { path: join(dir, '.env'), contents })
-    const parsed = readStack(texts, { stack, dir, variables, contents })
+    const parsed = readStack(texts, { stack, dir, home: env.HOME, variables, contents })
     if (contents.wanted.size === 0) return parsed
     for (const path of contents.wanted) known.set(path, await readContent(path, read))
   }
@@ -123,22 +190,31 @@ async function readContent(path: string, read: ReadFile): Promise<Content> {
   }
 }
 
-async function readConfig({ name, labels, from, at }: DesiredConfig, findings: Findings, read: ReadFile): Promise<StackConfig> {
-  const data = from.type === 'text' ? Buffer.from(from.text) : await readConfigFile(from.path, { at, findings, read })
+async function readPayload(
+  kind: PayloadKind,
+  { name, labels, from, at }: DesiredPayload,
+  findings: Findings,
+  read: ReadFile,
+): Promise<StackConfig> {
+  const data =
+    from.type === 'text'
+      ? Buffer.from(from.text)
+      : await readPayloadFile(from.path, payloadBytesMax[kind], { at, findings, read })
   if (data === undefined) return { name, labels, data: new Uint8Array() }
-  askModel(at, () => checkPayload('config', data), findings)
+  askModel(at, () => checkPayload(kind, data), findings)
   return { name, labels, data }
 }
 
 /** Undefined when the file cannot be used; the findings then say why. */
-async function readConfigFile(
+async function readPayloadFile(
   path: string,
-  { at, findings, read }: { readonly at: DesiredConfig['at']; readonly findings: Findings; readonly read: ReadFile },
+  bytesMax: number,
+  { at, findings, read }: { readonly at: DesiredPayload['at']; readonly findings: Findings; readonly read: ReadFile },
 ): Promise<Uint8Array | undefined> {
   try {
-    const data = await read(path, payloadBytesMax.config + 1)
-    if (data.length <= payloadBytesMax.config) return data
-    findings.problems.push({ ...at, why: `${path} is larger than ${payloadBytesMax.config} bytes` })
+    const data = await read(path, bytesMax + 1)
+    if (data.length <= bytesMax) return data
+    findings.problems.push({ ...at, why: `${path} is larger than ${bytesMax} bytes` })
   } catch (error) {
     findings.problems.push({ ...at, why: `${path} cannot be read (${whyUnreadable(error)})` })
   }

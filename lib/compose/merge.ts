@@ -2,7 +2,7 @@
 import { entryOf, isNothing, type Source, type SourceEntry, type SourceMap } from './source.js'
 
 /** Lists that a later file replaces as a whole. */
-const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test'])
+const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy'])
 /** Lists in which a later item replaces an earlier item with the same source. */
 const uses: ReadonlySet<string> = new Set(['secrets', 'configs'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
@@ -70,6 +70,7 @@ function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): Sourc
 function mergeValues(key: string, base: Source, over: Source): Source {
   if (isEmpty(over)) return base
   if (isEmpty(base) || wholes.has(key)) return over
+  if (key === 'build' && base.kind !== over.kind) return mergeServices(key, asBuildMap(base), asBuildMap(over))
   if (pairs.has(key) && base.kind !== over.kind) {
     const [first, second] = [asMap(base), asMap(over)]
     return first === undefined || second === undefined ? over : mergeMaps(first, second, mergeValues)
@@ -84,6 +85,12 @@ function mergeValues(key: string, base: Source, over: Source): Source {
   const names = new Set(over.items.map(nameOf))
   const kept = base.items.filter((item) => nameOf(item) === undefined || !names.has(nameOf(item)))
   return { ...base, items: [...kept, ...over.items] }
+}
+
+/** `build: DIR` is short for `build: {context: DIR}`. */
+function asBuildMap(value: Source): Source {
+  const { line } = value
+  return value.kind === 'scalar' ? { kind: 'map', line, entries: [{ key: 'context', line, value }] } : value
 }
 
 /** An empty value or an empty list does not override an earlier value. Only `!reset` clears it. */

@@ -1,82 +1,110 @@
 /** Reads `networks:` of a stack file: external networks, and networks that the stack defines. */
-import { definitionsOf } from './definitions.js'
+import { checkEngineNetwork, defaultNetwork, type EngineNetwork } from '../model/network.js'
+import { askModel } from './check-spec.js'
+import { definitionsOf, identityKeys, identityOf } from './definitions.js'
 import { namespaceLabel } from './deploy-plan.js'
-import { type Field, readMap, readPairs, readTexts, unlessNothing, wrong } from './fields.js'
-import { knownNetworkKeys, knownNetworkUseKeys } from './keys.js'
-import { type Findings, pathTo } from './notes.js'
-import { readDefinition } from './payloads.js'
+import { type Field, readFlag, readText, wrong } from './fields.js'
+import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from './keys.js'
+import { type Findings, noFindings, refuse, report } from './notes.js'
+import { asField, defined, listOf, mapOf, type Reader, readLabels, readScalar, recordOf, unlessEmpty } from './readers.js'
 import { isNothing, type Source } from './source.js'
 
 /** A network that the stack defines. A deploy creates it if it does not exist. */
 export interface StackNetwork {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  readonly engine?: EngineNetwork
 }
 
 /** Maps a name in the file to the name in the cluster. `brought` is undefined for an external network. */
 export type StackNetworks = ReadonlyMap<string, { readonly name: string; readonly brought: StackNetwork | undefined }>
 
-/** Every cluster has this network, so a service may use it without a definition. */
-const always = 'default'
+/** A network that a service joins, by its name in the cluster. */
+export interface NetworkUse {
+  readonly name: string
+  readonly aliases: readonly string[]
+}
+
+const readDefinition = mapOf(
+  {
+    ...identityKeys,
+    labels: readLabels,
+    driver: readDriver,
+    driver_opts: readDriverOptions,
+    internal: readFlag,
+    attachable: readFlag, // needs no setting: other containers of a node can always attach
+    ipam: mapOf({ config: readSubnet }, knownIpamKeys),
+  },
+  knownNetworkKeys,
+)
 
 /** Reads the top-level `networks` key. Services earlier in the file may refer to it. */
 export function readStackNetworks(root: Source, stack: string, findings: Findings): StackNetworks {
-  const networks = new Map([[always, { name: always, brought: undefined as StackNetwork | undefined }]])
-  for (const field of definitionsOf(root, 'networks', findings)) {
-    networks.set(field.key, readNetwork(field, stack, findings))
-  }
-  return networks
-}
-
-function readNetwork(
-  field: Field & { readonly key: string },
-  stack: string,
-  findings: Findings,
-): { readonly name: string; readonly brought: StackNetwork | undefined } {
-  let labels: Readonly<Record<string, string>> = {}
-  const readers = {
-    labels: unlessNothing((child) => {
-      labels = readPairs(child, () => '', findings) ?? {}
-    }),
-  }
-  const { name: given, isExternal } = isNothing(field.source) // the specification allows an empty definition
-    ? { name: undefined, isExternal: false }
-    : readDefinition(field, readers, findings, knownNetworkKeys)
-  if (isExternal) return { name: given ?? field.key, brought: undefined }
-  const name = given ?? `${stack}_${field.key}`
-  return { name, brought: { name, labels: { ...labels, [namespaceLabel]: stack } } }
-}
-
-/** `networks:` of a service: names from the top level, as a list or as the keys of a map. */
-export function readNetworkUses(field: Field, networks: StackNetworks, findings: Findings): readonly string[] {
-  return namesOf(field, findings).flatMap(({ name, path, line }) => {
-    const network = networks.get(name)
-    if (network !== undefined) return [network.name]
-    const why = `no network ${name} at the top level; add \`networks: {${name}: {}}\`, or \`{external: true}\` if the cluster has it`
-    findings.problems.push({ path, line, why })
-    return []
+  const networks = definitionsOf(root, 'networks', findings).map((field) => {
+    const given = isNothing(field.source) ? {} : readDefinition(field, findings)
+    const { name, isExternal } = identityOf(given, field.key.replaceAll('.', '-'), stack)
+    const engine = unlessEmpty(
+      defined({ internal: given.internal || undefined, subnet: given.ipam?.config, driverOptions: given.driver_opts }),
+    )
+    const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine }) }
+    return [field.key, { name, brought: isExternal ? undefined : brought }] as const
   })
+  return new Map(networks)
 }
 
-interface Use {
-  readonly name: string
-  readonly path: string
-  readonly line: number
+/** The network of containers that name none, unless the file defines `default`. */
+export function stackDefaultNetwork(stack: string): StackNetwork {
+  return { name: `${stack}_default`, labels: { [namespaceLabel]: stack } }
 }
 
-function namesOf(field: Field, findings: Findings): readonly Use[] {
-  const { source, path } = field
-  if (source.kind === 'list') {
-    const names = readTexts(field, findings) ?? []
-    return names.map((name, index) => ({ name, path: pathTo(path, index), line: source.items[index]?.line ?? field.line }))
+/** The network that `default` stands for. Containers get one per stack, so that two stacks can each have a `db`. */
+export function defaultNetworkOf(networks: StackNetworks, stack: string, driver: string): string {
+  return (networks.get('default') ?? (driver === 'docker' ? stackDefaultNetwork(stack) : defaultNetwork)).name
+}
+
+/** Reads `networks:` of a service: names from the top level, as a list or as the keys of a map. */
+export function networkUsesOf(networks: StackNetworks, stack: string, driver: string): Reader<readonly NetworkUse[]> {
+  const readAliases: Reader<readonly string[]> =
+    driver === 'docker' ? listOf(readScalar) : (field, findings) => report(field, 'it applies to containers only', findings)
+  const readOptions = mapOf({ aliases: readAliases }, knownNetworkUseKeys)
+  return (field, findings) => {
+    const useOf = (key: string | undefined, at: Field, aliases: readonly string[] = []): NetworkUse | undefined => {
+      if (key === undefined) return undefined
+      const name = key === 'default' ? defaultNetworkOf(networks, stack, driver) : networks.get(key)?.name
+      if (name !== undefined) return { name, aliases }
+      const why = `no network ${key} at the top level; add \`networks: {${key}: {}}\`, or \`{external: true}\` if the cluster has it`
+      return refuse(at, why, findings)
+    }
+    if (field.source.kind === 'list') return listOf((item) => useOf(readText(item, findings), item))(field, findings)
+    if (field.source.kind !== 'map') return wrong(field, 'a list or a map of networks', findings)
+    return Object.entries(recordOf(asField)(field, findings) ?? {}).flatMap(
+      ([key, child]) => useOf(key, child, isNothing(child.source) ? [] : readOptions(child, findings).aliases) ?? [],
+    )
   }
-  if (source.kind !== 'map') {
-    wrong(field, 'a list or a map of networks', findings)
-    return []
+}
+
+function readDriver(field: Field, findings: Findings): undefined {
+  const driver = readScalar(field, findings) ?? 'overlay'
+  if (driver !== 'overlay' && driver !== 'bridge')
+    report(field, `each node provides the network as a bridge, not with ${driver}`, findings)
+}
+
+/** Options of other drivers, such as `encrypted` and `parent`, mean nothing to a bridge. */
+function readDriverOptions(field: Field, findings: Findings): Readonly<Record<string, string>> | undefined {
+  const read: Reader<string> = (option) =>
+    option.path.includes('.com.docker.network.')
+      ? readScalar(option, findings)
+      : report(option, 'a bridge has no such option', findings)
+  return unlessEmpty(recordOf(read)(field, findings))
+}
+
+function readSubnet(field: Field, findings: Findings): string | undefined {
+  let first: string | undefined
+  for (const item of listOf(asField)(field, findings) ?? []) {
+    const { subnet } = mapOf({ subnet: readScalar }, knownAddressKeys)(item, findings)
+    if (subnet === undefined) continue
+    if (first === undefined && askModel(item, () => checkEngineNetwork({ subnet }), noFindings())) first = subnet
+    else report(item, 'a network has one IPv4 subnet, from /8 to /28', findings)
   }
-  return source.entries.map(({ key, line, value }) => {
-    const child = { path: pathTo(path, key), line, source: value }
-    if (!isNothing(value)) readMap(child, {}, knownNetworkUseKeys, findings)
-    return { name: key, path: child.path, line }
-  })
+  return first
 }

@@ -27,3 +27,19 @@ export function pathTo(parent: string, key: string | number): string {
   if (typeof key === 'number') return `${parent}[${key}]`
   return parent === '' ? key : `${parent}.${key}`
 }
+
+export type Place = Pick<Note, 'path' | 'line'>
+
+/** Records an error that makes the file invalid. */
+export function refuse({ path, line }: Place, why: string, findings: Findings): undefined {
+  findings.problems.push({ path, line, why })
+}
+
+/** Records that a valid setting has no effect. */
+export function report({ path, line }: Place, reason: string, findings: Findings): undefined {
+  findings.notHonoured.push({ path, line, why: `not honoured by this version: ${reason}` })
+}
+
+export function warn({ path, line }: Place, why: string, findings: Findings): undefined {
+  findings.warnings.push({ path, line, why })
+}

@@ -1,92 +1,135 @@
-/** Shared readers for the definitions of secrets, configs and networks, and for a service's uses of secrets and configs. */
-import { type Field, type Readers, readFlag, readMap, readText, wrong } from './fields.js'
-import { type KnownKeys, knownNowhere, knownPayloadUseKeys } from './keys.js'
-import { type Findings, pathTo } from './notes.js'
-
-export type PayloadsKey = 'secrets' | 'configs'
+/** Reads `secrets:` and `configs:`, at the top level and in a service. */
+import { checkLabels } from '../model/check-node.js'
+import { checkPayloadName, type PayloadKind } from '../model/payload.js'
+import type { ConfigUse, SecretUse } from '../model/service.js'
+import { askModel } from './check-spec.js'
+import { definitionsOf, identityKeys, identityOf } from './definitions.js'
+import { namespaceLabel } from './deploy-plan.js'
+import { type Field, readCount, readText } from './fields.js'
+import { hostPath } from './mount-text.js'
+import { type Findings, type Place, refuse, report } from './notes.js'
+import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from './readers.js'
+import type { FileContext } from './service.js'
+import type { Source } from './source.js'
 
 /** Name in the file → name in the cluster. */
 export type PayloadNames = ReadonlyMap<string, string>
 
-/** A definition's name in the cluster, and whether the object must already exist there. */
-export interface Definition {
-  readonly name: string | undefined
-  readonly isExternal: boolean
+/** A secret or config that a deploy creates, before its data are read. */
+export interface DesiredPayload {
+  /** The name in the cluster: the value of `name`, or `STACK_KEY`. */
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly from: { readonly type: 'file'; readonly path: string } | { readonly type: 'text'; readonly text: string }
+  /** The location of the key that gives the data, for error messages. */
+  readonly at: Place
 }
 
-/** Reads `external` and `name`, and other keys with `more`. `external: {name: NAME}` is the older syntax for both. */
-export function readDefinition(field: Field, more: Readers, findings: Findings, known: KnownKeys = knownNowhere): Definition {
-  let name: string | undefined
-  let isExternal = false
-  const readName = (child: Field): void => {
-    name = readText(child, findings) ?? name
-  }
-  const readers: Readers = {
-    ...more,
-    external: (child) => {
-      if (child.source.kind === 'map') readMap(child, { name: readName }, knownNowhere, findings)
-      isExternal = child.source.kind === 'map' || (readFlag(child, findings) ?? true)
-    },
-    name: readName,
-  }
-  readMap(field, readers, known, findings)
-  return { name, isExternal }
-}
+type Context = Pick<FileContext, 'stack' | 'variables' | 'lines' | 'home'>
+type Origin = Pick<DesiredPayload, 'from' | 'at'>
 
-/** One use in a service: `payload` is its name in the cluster; a task finds it under `target`. */
-export interface PayloadUse {
-  readonly payload: string
-  readonly target: string
-}
-
-/** The list of a service: names from the top level, or maps with `source` and `target`. */
-export function readUses(field: Field, key: PayloadsKey, names: PayloadNames, findings: Findings): readonly PayloadUse[] {
-  if (field.source.kind !== 'list') {
-    wrong(field, `a list of ${key}`, findings)
-    return []
-  }
-  return field.source.items.flatMap((source, index) => {
-    const item = { path: pathTo(field.path, index), line: source.line, source }
-    const { given, target } = source.kind === 'map' ? readLongForm(item, key, findings) : { given: item, target: undefined }
-    const use = given && useOf(given, target, { key, names }, findings)
-    return use === undefined ? [] : [use]
-  })
-}
-
-function readLongForm(
-  item: Field,
-  key: PayloadsKey,
+export function readStackPayloads(
+  root: Source,
+  kind: PayloadKind,
+  context: Context,
   findings: Findings,
-): { readonly given: Field | undefined; readonly target: string | undefined } {
-  let given: Field | undefined
-  let target: string | undefined
-  const readers = {
-    source: (child: Field) => {
-      given = child
-    },
-    target: (child: Field) => {
-      target = readText(child, findings)
-    },
+): { readonly names: PayloadNames; readonly desired: readonly DesiredPayload[] } {
+  const names = new Map<string, string>()
+  const desired = new Map<string, DesiredPayload>()
+  for (const field of definitionsOf(root, `${kind}s`, findings)) {
+    const { name, payload } = readDefinition(field, kind, context, findings)
+    names.set(field.key, name)
+    if (payload === undefined) continue
+    if (desired.has(name))
+      refuse(field, `another ${kind} of this file is called ${name} in the cluster; give one another \`name\``, findings)
+    desired.set(name, payload)
   }
-  readMap(item, readers, knownPayloadUseKeys, findings)
-  if (given === undefined) {
-    const why = `missing; name one of the ${key} of the top level`
-    findings.problems.push({ path: pathTo(item.path, 'source'), line: item.line, why })
-  }
-  return { given, target }
+  return { names, desired: [...desired.values()] }
 }
 
-function useOf(
-  given: Field,
-  target: string | undefined,
-  { key, names }: { readonly key: PayloadsKey; readonly names: PayloadNames },
+function readDefinition(
+  field: Field & { readonly key: string },
+  kind: PayloadKind,
+  context: Context,
   findings: Findings,
-): PayloadUse | undefined {
-  const name = readText(given, findings)
-  if (name === undefined) return undefined
-  const payload = names.get(name)
-  if (payload !== undefined) return { payload, target: target ?? name }
-  const why = `no ${key.slice(0, -1)} ${name} at the top level; add \`${key}: {${name}: {external: true}}\``
-  findings.problems.push({ path: given.path, line: given.line, why })
-  return undefined
+): { readonly name: string; readonly payload: DesiredPayload | undefined } {
+  const before = findings.problems.length
+  const noDriver = (child: Field) =>
+    refuse(child, `the cluster stores ${kind}s itself; give \`file\` or \`external: true\``, findings)
+  const given = mapOf({
+    ...identityKeys,
+    ...originKeys(context),
+    labels: readLabels,
+    driver: noDriver,
+    driver_opts: noDriver,
+    template_driver: (child) =>
+      refuse(child, `${kind}s are given to tasks as they are; write what the template would become`, findings),
+  })(field, findings)
+  const { name, isExternal } = identityOf(given, field.key, context.stack)
+  if (findings.problems.length > before) return { name, payload: undefined }
+  askModel(fieldAt(field, 'name'), () => checkPayloadName(name, ''), findings)
+  askModel(fieldAt(field, 'labels'), () => checkLabels(given.labels ?? {}, ''), findings)
+  const [origin, second] = [given.file, given.content, given.environment].filter((each) => each !== undefined)
+  if (second !== undefined)
+    refuse(second.at, 'its data come from one place; keep one of `file`, `content` and `environment`', findings)
+  else if (origin !== undefined && isExternal)
+    refuse(origin.at, `the cluster has an external ${kind} already; keep one of the two`, findings)
+  else if (origin !== undefined)
+    return { name, payload: { name, labels: { ...given.labels, [namespaceLabel]: context.stack }, ...origin } }
+  else if (!isExternal) refuse(field, 'nothing says where its data are; give `file`, `content` or `external: true`', findings)
+  return { name, payload: undefined }
+}
+
+/** Readers for the keys that give the data. */
+function originKeys({ lines, variables, home }: Context) {
+  const reader =
+    (originOf: (text: string, at: Place, findings: Findings) => Origin['from'] | undefined): Reader<Origin> =>
+    (field, findings) => {
+      const at = { path: field.path, line: field.line }
+      const text = readText(field, findings)
+      const from = text === undefined ? undefined : originOf(text, at, findings)
+      return from && { from, at }
+    }
+  return {
+    file: reader((file, { line }) => ({ type: 'file', path: hostPath(file, { dir: lines.dirOf(line), home }) })),
+    content: reader((text) => ({ type: 'text', text })),
+    environment: reader((variable, at, findings) => {
+      const text = variables.valueOf(variable, at, findings)
+      return text === undefined ? refuse(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
+    }),
+  }
+}
+
+interface Uses {
+  readonly secret: SecretUse
+  readonly config: ConfigUse
+}
+
+const forContainers: Reader<number> = (field, findings) =>
+  report(field, "the files of a process belong to the peer's user", findings)
+const readContainerUse = mapOf({ source: asField, target: readText, uid: readCount, gid: readCount, mode: readFileMode })
+const readProcessUse = mapOf({ source: asField, target: readText, uid: forContainers, gid: forContainers, mode: forContainers })
+
+/** Reads the list of a service: names from the top level, or maps with `source` and `target`. */
+export function usesOf<Kind extends PayloadKind>(
+  kind: Kind,
+  names: PayloadNames,
+  driver: string,
+): Reader<readonly (string | Uses[Kind])[]> {
+  const readLongForm = driver === 'docker' ? readContainerUse : readProcessUse
+  return listOf((item, findings) => {
+    const given: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
+    const { source, target, ...access } = given
+    if (source === undefined)
+      return refuse(fieldAt(item, 'source'), `missing; name one of the ${kind}s of the top level`, findings)
+    const key = readText(source, findings)
+    if (key === undefined) return undefined
+    const name = names.get(key)
+    if (name === undefined)
+      return refuse(source, `no ${kind} ${key} at the top level; add \`${kind}s: {${key}: {external: true}}\``, findings)
+    const file = { target: target ?? key, ...defined(access) }
+    if (file.target === name && Object.keys(access).length === 0) return name
+    const uses: Uses = { secret: { secret: name, ...file }, config: { config: name, ...file } }
+    return uses[kind]
+  }, `a list of ${kind}s`)
 }

@@ -65,7 +65,7 @@ export class ServiceFiles {
     if (value.kind !== 'map') return value
     const field = { path: pathTo('services', key), line, source: value }
     const extending = entryOf(value, 'extends')
-    const own = this.#withEnvironment({ ...field, source: withAbsoluteDir(value, origin.dir) }, origin)
+    const own = this.#withEnvironment(field, origin)
     if (extending === undefined) return own
     const at = { path: pathTo(field.path, 'extends'), line: extending.line, source: extending.value }
     const base = this.#baseOf(at, origin, depth)
@@ -114,7 +114,7 @@ export class ServiceFiles {
     const text = content && textOf(content)
     let origin: Origin | undefined
     if (typeof text === 'string') {
-      const parsed = parseSource(text, findings, lines.add(path, text))
+      const parsed = parseSource(text, findings, lines.add(path, text, dirname(path)))
       const root = parsed && interpolateSource(parsed, variables, findings)
       origin = { file: path, dir: dirname(path), services: root && entryOf(root, 'services')?.value }
     } else if (text !== undefined) {
@@ -155,7 +155,7 @@ export class ServiceFiles {
   }
 }
 
-export function scalar(text: string | undefined, line: number): SourceScalar {
+function scalar(text: string | undefined, line: number): SourceScalar {
   return { kind: 'scalar', line, value: text ?? null, text: text ?? '' }
 }
 
@@ -165,14 +165,4 @@ export function textOf(content: Content): string | { readonly why: string } {
   const [first] = content.damaged
   if (first === undefined) return content.text.replace(/\r\n?/g, '\n')
   return { why: `is not UTF-8 in line ${first}; ${encodingRemedy}` }
-}
-
-/** Makes `working_dir` absolute, because a file in another directory may extend this service. */
-function withAbsoluteDir(service: SourceMap, dir: string): SourceMap {
-  const entries = service.entries.map((entry) => {
-    const { key, value, line } = entry
-    const isPath = key === 'working_dir' && value.kind === 'scalar' && typeof value.value === 'string' && value.value !== ''
-    return isPath ? { ...entry, value: scalar(resolve(dir, value.text), line) } : entry
-  })
-  return { ...service, entries }
 }

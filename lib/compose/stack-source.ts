@@ -5,7 +5,8 @@ import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import { knownNowhere } from './keys.js'
 import { mergeStacks, withoutResets } from './merge.js'
 import { pathTo } from './notes.js'
-import { type Reading, ServiceFiles, scalar, textOf } from './services.js'
+import { oneOrListOf } from './readers.js'
+import { type Reading, ServiceFiles, textOf } from './services.js'
 import { entryOf, interpolateSource, isNothing, parseSource, type Source, type SourceEntry, type SourceMap } from './source.js'
 import { Variables } from './variables.js'
 
@@ -32,7 +33,7 @@ export function readSources(
   let merged: SourceMap | undefined
   let isBroken = false
   for (const { file, text } of texts) {
-    const linesBefore = lines.add(file, text)
+    const linesBefore = lines.add(file, text, dir)
     const problemsBefore = findings.problems.length
     const parsed = parseSource(text, findings, linesBefore)
     isBroken ||= findings.problems.length > problemsBefore
@@ -73,7 +74,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   }
   let paths: readonly string[] = []
   let givenDir: string | undefined
-  let envFile: string | undefined
+  let envFiles: readonly string[] = []
   const readers = {
     path: (child: Field) => {
       paths = child.source.kind === 'list' ? (readTexts(child, findings) ?? []) : [readText(child, findings) ?? '']
@@ -82,7 +83,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
       givenDir = readText(child, findings)
     },
     env_file: (child: Field) => {
-      envFile = readText(child, findings)
+      envFiles = oneOrListOf(readText)(child, findings) ?? []
     },
   }
   if (at.source.kind === 'map') readMap(at, readers, knownNowhere, findings)
@@ -100,10 +101,13 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
     else if (text !== undefined) return refuse(`${file} ${text.why}`)
   }
   if (texts.length < files.length) return undefined // some files are not loaded yet
-  const dotEnv = { path: resolve(envFile === undefined ? ownDir : dir, envFile ?? '.env'), contents }
-  const own = { ...reading, variables: new Variables(variables.lookUp, dotEnv) }
-  const source = readSources(texts, ownDir, own, [...includedBy, ...files])
-  return source && withAbsoluteFiles(source, ownDir)
+  const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))
+  // The including stack's variables win, then those of the last file.
+  const own = {
+    ...reading,
+    variables: dotEnvs.reduceRight((outer, path) => new Variables(outer.lookUp, { path, contents }), variables),
+  }
+  return readSources(texts, ownDir, own, [...includedBy, ...files])
 }
 
 const joinedKeys = ['services', 'networks', 'volumes', 'secrets', 'configs']
@@ -133,18 +137,4 @@ function plain(source: Source): unknown {
   if (source.kind === 'scalar') return source.text
   if (source.kind === 'list') return source.items.map(plain)
   return new Map(source.entries.map(({ key, value }) => [key, plain(value)]))
-}
-
-/** Makes the `file` paths of included configs absolute. Otherwise they would resolve against the stack's directory. */
-function withAbsoluteFiles(root: SourceMap, dir: string): SourceMap {
-  const inConfig = (entry: SourceEntry): SourceEntry => {
-    const isPath = entry.key === 'file' && entry.value.kind === 'scalar' && typeof entry.value.value === 'string'
-    return isPath ? { ...entry, value: scalar(resolve(dir, entry.value.text), entry.line) } : entry
-  }
-  const inConfigs = (entry: SourceEntry): SourceEntry => ({ ...entry, value: inMap(entry.value, inConfig) })
-  return inMap(root, (entry) => (entry.key === 'configs' ? { ...entry, value: inMap(entry.value, inConfigs) } : entry))
-}
-
-function inMap<Given extends Source>(source: Given, change: (entry: SourceEntry) => SourceEntry): Given {
-  return source.kind === 'map' ? { ...source, entries: source.entries.map(change) } : source
 }

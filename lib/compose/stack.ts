@@ -1,22 +1,31 @@
+import { basename } from 'node:path'
 import type { ServiceSpec } from '../model/service.js'
+import type { StackBuild } from './build.js'
 import { checkSpec } from './check-spec.js'
-import { type DesiredConfig, readStackConfigs } from './configs.js'
 import { Contents } from './contents.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
 import { LineBook } from './line-book.js'
-import { readStackNetworks, type StackNetwork } from './networks.js'
-import { type Findings, noFindings, pathTo } from './notes.js'
-import { readStackSecrets } from './secrets.js'
-import { type FileContext, readService, type ServiceContext } from './service.js'
+import { readStackNetworks, type StackNetwork, stackDefaultNetwork } from './networks.js'
+import { type Findings, noFindings, pathTo, refuse } from './notes.js'
+import { type DesiredPayload, readStackPayloads } from './payloads.js'
+import { withRelations } from './relations.js'
+import { driverChooser, type FileContext, readService, type ServiceContext, serviceName } from './service.js'
+import { specOf } from './service-spec.js'
 import type { Reading } from './services.js'
-import { entryOf, isNothing } from './source.js'
+import { entryOf, isNothing, type SourceMap } from './source.js'
 import { readSources, type StackText } from './stack-source.js'
 import { Variables } from './variables.js'
+import { readStackVolumes } from './volumes.js'
 
 export interface ParsedStack {
+  readonly name: string
+  /** The merged files. Undefined if they cannot be parsed. */
+  readonly source: SourceMap | undefined
   readonly services: readonly ServiceSpec[]
-  readonly configs: readonly DesiredConfig[]
+  readonly builds: readonly StackBuild[]
+  readonly secrets: readonly DesiredPayload[]
+  readonly configs: readonly DesiredPayload[]
   readonly networks: readonly StackNetwork[]
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
@@ -29,66 +38,103 @@ export interface ParsedStack {
  * Parses a stack file into service specs and findings. Pure, so references to other files are errors. The specs may be deployed
  * only if `findings.problems` is empty.
  */
-export function parseStack(text: string, { stack, dir, env }: ServiceContext): Omit<ParsedStack, 'leftOut' | 'lines'> {
+export function parseStack(
+  text: string,
+  { stack, dir, env }: ServiceContext,
+): Omit<ParsedStack, 'name' | 'source' | 'leftOut' | 'lines'> {
   const contents = new Contents()
-  const { services, configs, networks, findings } = readStack([{ file: '', text }], {
+  const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
     stack,
     dir,
+    home: env.HOME,
     variables: new Variables(env),
     contents,
   })
   for (const path of contents.wanted)
     findings.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
-  return { services, configs, networks, findings }
+  return { services, builds, secrets, configs, networks, findings }
 }
 
 /** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
-export function readStack(texts: readonly StackText[], { stack, dir, variables, contents }: StackContext): ParsedStack {
+export function readStack(texts: readonly StackText[], given: StackContext): ParsedStack {
+  const { dir, home, variables, contents } = given
   const findings = noFindings()
   const lines = new LineBook()
   const source = readSources(texts, dir, { variables, contents, findings, lines })
-  if (source === undefined) return { services: [], configs: [], networks: [], leftOut: [], findings, lines }
-  const root = { path: '', line: 1, source }
-  const secrets = readStackSecrets(source, findings)
-  const { names: configs, desired } = readStackConfigs(source, { stack, dir, variables }, findings)
+  const stack = given.stack ?? defaultName(source, given, findings)
+  let parsed: ParsedStack = {
+    name: stack,
+    source,
+    services: [],
+    builds: [],
+    secrets: [],
+    configs: [],
+    networks: [],
+    leftOut: [],
+    findings,
+    lines,
+  }
+  if (source === undefined) return parsed
+  const base = { stack, home, variables, contents, lines }
+  const secrets = readStackPayloads(source, 'secret', base, findings)
+  const configs = readStackPayloads(source, 'config', base, findings)
   const networks = readStackNetworks(source, stack, findings)
-  const services: ServiceSpec[] = []
-  const leftOut: string[] = []
-  let hasServices = false
+  const context = {
+    ...base,
+    secrets: secrets.names,
+    configs: configs.names,
+    networks,
+    volumes: readStackVolumes(source, stack, findings),
+  }
+  const readAlready = (): void => undefined
   readMap(
-    root,
+    { path: '', line: 1, source },
     {
       version: (field) => {
         if (field.source.kind !== 'scalar') wrong(field, 'a text', findings)
       },
       name: (field) => noteName(readText(field, findings), field, stack, findings),
       services: (field) => {
-        hasServices = true
         const { active, others } = byProfile(field, variables, findings)
-        services.push(...readServices(active, { stack, dir, secrets, configs, networks }, findings))
-        leftOut.push(...others.map((name) => `${stack}_${name}`))
+        parsed = { ...parsed, ...readServices(active, context, findings), leftOut: others.map((key) => serviceName(stack, key)) }
       },
-      secrets: () => undefined, // read already
-      configs: () => undefined, // read already
-      networks: () => undefined,
+      secrets: readAlready,
+      configs: readAlready,
+      networks: readAlready,
+      volumes: readAlready,
     },
     knownTopLevelKeys,
     findings,
   )
-  if (!hasServices) findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
-  const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
-  const brought = [...networks.values()].flatMap((each) =>
-    each.brought !== undefined && used.has(each.name) ? [each.brought] : [],
-  )
-  // Two names in the file may stand for one network.
-  const byName = new Map(brought.map((each) => [each.name, each]))
-  return { services, configs: desired, networks: [...byName.values()], leftOut, findings, lines }
+  if (entryOf(source, 'services') === undefined)
+    findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
+  return { ...parsed, secrets: secrets.desired, configs: configs.desired, networks: networksUsed(parsed.services, context) }
 }
 
-interface StackContext extends Pick<Reading, 'variables' | 'contents'> {
-  readonly stack: string
+interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home'> {
+  readonly stack: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
+}
+
+/** As in Compose: COMPOSE_PROJECT_NAME, the file's `name`, or the name of its directory. */
+function defaultName(source: SourceMap | undefined, { variables, dir }: StackContext, findings: Findings): string {
+  const named = source && entryOf(source, 'name')?.value
+  const given =
+    variables.valueOf('COMPOSE_PROJECT_NAME', { path: 'name', line: 1 }, findings) || (named?.kind === 'scalar' && named.text)
+  return (given || basename(dir).toLowerCase()).replace(/^[\W_]+|[^-\w]/g, '') || 'stack'
+}
+
+function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
+  const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
+  const ofContainers = new Set(services.flatMap(({ task }) => (task.image === undefined ? [] : (task.networks ?? []))))
+  const implicit = stackDefaultNetwork(stack)
+  // Two names in the file may stand for one network.
+  const byName = new Map<string, StackNetwork | undefined>([[implicit.name, implicit]])
+  for (const { name, brought } of networks.values()) byName.set(name, brought ?? byName.get(name))
+  return [...byName.values()]
+    .flatMap((network) => (network !== undefined && used.has(network.name) ? [network] : []))
+    .map((network) => (ofContainers.has(network.name) ? network : { name: network.name, labels: network.labels }))
 }
 
 /** Services with `profiles` run only when COMPOSE_PROFILES names one of them, as in Compose. */
@@ -120,16 +166,26 @@ function noteName(name: string | undefined, { path, line }: Field, stack: string
   findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }
 
-function readServices(field: Field, context: FileContext, findings: Findings): readonly ServiceSpec[] {
-  if (field.source.kind !== 'map') {
-    wrong(field, 'a map of services', findings)
-    return []
-  }
-  return field.source.entries.map(({ key, line, value }) => {
-    const service = { path: pathTo(field.path, key), line, source: value }
-    const before = findings.problems.length
-    const spec = readService(key, service, context, findings)
-    checkSpec(spec, service, findings, findings.problems.slice(before))
+function readServices(field: Field, context: FileContext, findings: Findings): Pick<ParsedStack, 'services' | 'builds'> {
+  if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [] }
+  const { entries } = field.source
+  const driverOf = driverChooser(entries.map(({ value }) => value))
+  const read = entries.map(({ key, line, value: source }) => {
+    const own: Findings = { ...findings, problems: [] }
+    return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source), context, own), own }
+  })
+  const names = new Set<string>()
+  const services = withRelations(read, findings).map((service) => {
+    const { own, name } = service
+    const spec = specOf(service, context, own)
+    checkSpec(spec, service.field, own, [...own.problems])
+    if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
+    names.add(name)
+    for (const problem of own.problems) findings.problems.push(problem)
     return spec
   })
+  const builds = read.flatMap(({ name, given: { build, image } }) =>
+    build ? [{ ...build, service: name, hasImage: image !== undefined }] : [],
+  )
+  return { services, builds }
 }

@@ -34,6 +34,8 @@ export { replicasMax }
 
 /** Bounded because the store may have to keep this many ended tasks per slot to count the attempts. */
 const attemptsMaxMax = 1000
+/** The default of `restart.delayMs`, as in Swarm. */
+export const restartDelayMs = 5_000
 const memoryLimitMinBytes = 4 * 1024 * 1024
 const dayMs = 86_400_000
 /** Five heartbeats. This is longer than an election plus a registration, so a leader change stops no task. */
@@ -250,7 +252,7 @@ function fillDefaults(
     },
     restart: {
       when: restart.when ?? 'any',
-      delayMs: restart.delayMs ?? 5_000,
+      delayMs: restart.delayMs ?? restartDelayMs,
       attemptsMax: restart.attemptsMax ?? 0,
       windowMs: restart.windowMs ?? 0,
       ...(mode?.job && jobRestart(restart)),

@@ -58,6 +58,8 @@ export const permissions: Readonly<Record<string, Row>> = {
   // A worker cannot request secrets or configs. It receives those its tasks need with the assignments.
   'control.secrets.create': operators,
   'control.secrets.get': operators,
+  // Allows guessing a value, so it is only for roles that could give the secret to a task anyway.
+  'control.secrets.matches': operators,
   'control.secrets.list': operators,
   'control.secrets.update': operators,
   'control.secrets.remove': operators,

@@ -100,12 +100,8 @@ t.test('a matching config is left unchanged, and a config with different labels 
   t.match(labelled.out(), /^~ config shop_app updated\n/)
 })
 
-t.test('a deploy changes nothing if a config has different data, has another owner, or is external and missing', async (t) => {
+t.test('a deploy changes nothing if a config has another owner, or is external and missing', async (t) => {
   const cases = [
-    [
-      [config('shared', 'x'), config('shop_app', 'other', own)],
-      /config shop_app is there with other data.*as shop_app-2; nothing was/,
-    ],
     [[config('shared', 'x'), config('shop_app', 'listen 80;')], /config shop_app is there, and not of this stack/],
     [[config('shop_app', 'listen 80;', own)], /shop_web: the cluster has no config shared; create it with `skein config create/],
   ] as const

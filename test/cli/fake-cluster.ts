@@ -315,6 +315,11 @@ export function fakeCluster(state: FakeState): Cluster {
         heard('secrets.get', ref)
         return find('secret', state.secrets, ref)
       },
+      async matches(ref, data) {
+        const { name } = find('secret', state.secrets, ref)
+        const created = state.calls.findLast(({ verb, args }) => verb === 'secrets.create' && args[0] === name)
+        return created?.args[1] === Buffer.from(data).toString()
+      },
       async list(filter) {
         heard('secrets.list', filter)
         return listOf(state.secrets)

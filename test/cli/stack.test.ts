@@ -10,7 +10,7 @@ import { type FakeWorld, fakeWorld, run } from './fake-world.js'
 const file = `services:
   new:
     command: node new.mjs
-    ports: ["80:80"]
+    tty: true
   changed:
     command: node changed.mjs
     deploy: {replicas: 2}
@@ -58,7 +58,10 @@ t.test('deploy creates, updates against the version it saw, leaves the rest, and
 ✔ shop_same converged: 1/1 in 0.0s
 `,
   )
-  t.match(world.err(), /^stack\.yaml:4 {2}services\.new\.ports: not honoured by this version\n/)
+  t.match(
+    world.err(),
+    /^stack\.yaml:4 {2}services\.new\.tty: not honoured by this version: the process driver runs `command` without it\n/,
+  )
 })
 
 t.test('--prune removes what the file no longer names; --detach does not wait', async (t) => {
@@ -71,7 +74,7 @@ t.test('--prune removes what the file no longer names; --detach does not wait', 
     updated: ['shop_changed'],
     unchanged: ['shop_same'],
     removed: ['shop_gone'],
-    notHonoured: [{ path: 'services.new.ports', line: 4, why: 'not honoured by this version' }],
+    notHonoured: [{ path: 'services.new.tty', line: 4, why: 'not honoured by this version' }],
     warnings: [],
     converged: false,
   })
@@ -85,7 +88,7 @@ t.test('a bad file creates nothing, and asks no cluster', async (t) => {
       'services: {ok: {command: x}, web: {command: x, deploy: {replicas: no}}}',
       /services\.web\.deploy\.replicas: expected a whole number/,
     ],
-    ['services: {web: {image: nginx, command: x}}', /add `x-skein-driver: process`/],
+    ['services: {web: {image: nginx, volumes: [data:/data]}}', /no volume data at the top level/],
     ['services: {web: {command: x}', /YAML: /],
   ]
   for (const [text, words] of cases) {

@@ -61,7 +61,7 @@ t.test('Docker commands and flags either work or get a hint at their equivalent'
   const cases: readonly (readonly [line: string, words: RegExp])[] = [
     ['service stop web', /unknown command 'stop'[\s\S]*here: skein service scale NAME=0/],
     ['kv delete a', /here: rm removes/],
-    ['service create --image nginx -- x', /unknown option '--image'[\s\S]*here: tasks are processes/],
+    ['service create --restart always -- x', /unknown option '--restart'[\s\S]*here: --restart-condition/],
     ['service update web --env-remove=A', /here: --env-rm/],
   ]
   for (const [line, words] of cases) {

@@ -11,7 +11,7 @@ const stackOf = (variable: string): string => `services: {web: {command: x, envi
 t.test('several files are one stack; relative paths start at the first', async (t) => {
   const dir = t.testdir({
     'base.yml':
-      'services:\n  api: {command: x, working_dir: app, environment: {MODE: base}}\n  queue: {command: y, ports: ["1"]}\n',
+      'services:\n  api: {command: x, working_dir: app, environment: {MODE: base}}\n  queue: {command: y, expose: ["1"]}\n',
     more: { 'prod.yml': 'services:\n\n\n  api: {environment: [LOG=json], tty: true}\n', '.env': 'NOT=read' },
   })
   const stack = await loadStack([join(dir, 'base.yml'), join(dir, 'more/prod.yml')], { stack: 'shop' })
@@ -24,7 +24,7 @@ t.test('several files are one stack; relative paths start at the first', async (
     stack.notHonoured.map(({ path, line, file }) => [path, line, file]),
     [
       ['services.api.tty', 4, join(dir, 'more/prod.yml')],
-      ['services.queue.ports', 3, undefined],
+      ['services.queue.expose', 3, undefined],
     ],
   )
 })

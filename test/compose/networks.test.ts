@@ -38,7 +38,7 @@ networks:
     ])
     t.same(
       findings.notHonoured.map(({ path }) => path),
-      ['networks.front.driver', 'services.api.networks.plain.aliases'],
+      ['services.api.networks.plain.aliases'],
     )
   },
 )

@@ -25,7 +25,7 @@ secrets:
   ])
 })
 
-t.test('a secret that is undefined or not external is refused with the remedy', async (t) => {
+t.test('a secret that is undefined or has no data is refused with the remedy', async (t) => {
   const { findings } = read(`
 secrets:
   a: {file: ./a.txt}
@@ -46,11 +46,11 @@ services:
     secrets: [{source: e, target: ../up}, {source: e, mode: 256}]
 `)
   const why = (path: string): string | undefined => findings.problems.find((problem) => problem.path === path)?.why
-  t.match(why('secrets.a.file'), /carries no secret into the cluster; create it with `skein secret create a FILE`/)
-  t.match(why('secrets.b.external'), /must be true; create it with/)
-  t.match(why('secrets.c.external'), /must be true; create it with/)
+  t.equal(why('secrets.a.file'), undefined)
+  t.match(why('secrets.b'), /give `file`, `content` or `external: true`/)
+  t.match(why('secrets.c'), /give `file`, `content` or `external: true`/)
   t.match(why('secrets.d.extrenal'), /did you mean `external`/)
-  t.match(why('secrets.f.environment'), /carries no secret/)
+  t.match(why('secrets.f.environment'), /the variable F is not set/)
   t.equal(why('secrets.e'), undefined)
   t.match(why('services.web.secrets[0]'), /no secret nobody at the top level; add `secrets: \{nobody: \{external: true\}\}`/)
   t.match(why('services.web.secrets[1].source'), /missing/)

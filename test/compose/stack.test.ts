@@ -136,18 +136,14 @@ volumes: {}
     findings.notHonoured.map(({ path, line }) => [path, line]),
     [
       ['services.web.build', 3],
-      ['services.web.ports', 5],
       ['services.web.restart', 6],
-      ['services.web.healthcheck', 7],
-      ['services.web.deploy.update_config', 10],
       ['services.web.deploy.resources.limits.pids', 12],
       ['services.web.deploy.resources.reservations.generic_resources', 14],
       ['models', 15],
-      ['volumes', 16],
     ],
   )
   t.ok(findings.notHonoured.every(({ why }) => why.startsWith('not honoured by this version')))
-  t.match(findings.notHonoured[2], { why: /use `deploy.restart_policy`/ })
+  t.match(findings.notHonoured[1], { why: /use `deploy.restart_policy`/ })
   t.end()
 })
 
@@ -218,11 +214,11 @@ t.test('each mistake is refused with its line, its key path and what to do', (t)
       /expected a whole number from 0 to/,
     ],
     [
-      'global mode',
-      service('deploy: {mode: global}'),
+      'global mode with replicas',
+      service('deploy: {mode: global, replicas: 2}'),
       4,
-      'services.web.deploy.mode',
-      /mode global is not in this version; use replicated/,
+      'services.web.deploy.replicas',
+      /mode global runs one task on each node/,
     ],
     ['no such mode', service('deploy: {mode: replicatd}'), 4, 'services.web.deploy.mode', /did you mean `replicated`/],
     [
@@ -291,14 +287,6 @@ t.test('each mistake is refused with its line, its key path and what to do', (t)
       'services.web.deploy.placement.preferences[0].pack',
       /unknown key/,
     ],
-    ['image alone', 'services:\n  web:\n    image: nginx', 3, 'services.web.image', /containers do not run/],
-    [
-      'image with a command',
-      'services:\n  web:\n    image: nginx\n    command: x',
-      3,
-      'services.web.image',
-      /add `x-skein-driver: process` to the service/,
-    ],
     [
       'image as a process without a command',
       'services:\n  web:\n    image: nginx\n    x-skein-driver: process',
@@ -306,7 +294,13 @@ t.test('each mistake is refused with its line, its key path and what to do', (t)
       'services.web.command',
       /`image` alone cannot run with the process driver; give `command`/,
     ],
-    ['build alone', 'services:\n  web:\n    build: .', 2, 'services.web.command', /`build` alone cannot run/],
+    [
+      'build alone',
+      'services:\n  web:\n    build: .\n    x-skein-driver: process',
+      2,
+      'services.web.command',
+      /`build` alone cannot run/,
+    ],
     ['no command', 'services:\n  web:\n    working_dir: /', 2, 'services.web.command', /the process driver has nothing to run/],
     ['empty command', 'services: {web: {command: ""}}', 1, 'services.web.command', /a command line/],
     ['empty command list', 'services: {web: {command: []}}', 1, 'services.web.command', /a command line/],

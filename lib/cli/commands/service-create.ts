@@ -1,6 +1,7 @@
 /** `skein service create`, and what it shares with `update`: a checked spec from flags, and files of variables. */
 import { basename, resolve } from 'node:path'
 import type { OptionValues } from 'commander'
+import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { loadEnvFile } from '../../compose/load-env-file.js'
 import type { ReadFile } from '../../compose/read-at-most.js'
@@ -8,30 +9,45 @@ import type { ServiceSpec } from '../../model/service.js'
 import type { ExitCode } from '../exit-codes.js'
 import { fileReader } from '../read-file.js'
 import { changeSpec } from '../service-spec/change.js'
-import { changesFrom } from '../service-spec/options.js'
+import { changesFrom, modes } from '../service-spec/options.js'
 import type { Session } from '../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
 export interface SpecFlags extends OptionValues, WaitOptions {
   readonly name?: string
+  readonly image?: string
+  readonly mode?: keyof typeof modes
   readonly envFile?: readonly string[]
 }
 
 export async function createService(session: Session, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+  if (command.length === 0 && options.image === undefined) {
+    const words = "missing required argument 'command'; write it after --, or give --image IMAGE"
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'command' })
+  }
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()
   return waitFor(session, [await services.create(spec, session.call)], options)
 }
 
+/** `skein run IMAGE`. */
+export function runImage(session: Session, image: string, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
+  return createService(session, command, { ...options, image })
+}
+
 /**
- * Builds a spec from the command and the flags. The default name is the command plus a random suffix.
+ * Builds a spec from the command and the flags. The default name is the image or the command, plus a random suffix.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_SPEC
  */
 export async function specFrom(session: Session, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
   const { world } = session
   const fileEnv = await readEnvFiles(session, options.envFile)
-  const name = options.name ?? `${nameOf(command)}-${makeId(world.random).slice(0, 5)}`
-  return await checked(changeSpec({ name, task: { command } }, changesFrom('create', options, { ...world, fileEnv })))
+  const name =
+    options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(world.random).slice(0, 5)}`
+  const isJob = options.schedule !== undefined || options.maxConcurrent !== undefined
+  const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
+  const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
+  return await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))
 }
 
 /** Validates locally, so that mistakes are reported even without a cluster. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
@@ -42,7 +58,7 @@ async function checked(spec: ServiceSpec): Promise<ServiceSpec> {
   return spec
 }
 
-function nameOf([file = '']: readonly string[]): string {
+function nameOf(file = ''): string {
   const name = basename(file)
     .replace(/[^A-Za-z0-9]+/g, '-')
     .replace(/^-+|-+$/g, '')

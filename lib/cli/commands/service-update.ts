@@ -81,7 +81,7 @@ async function replaceSpec(
 ): Promise<ExitCode> {
   const { name: ref } = options
   refuseMixedForms('create', options)
-  if (command.length === 0)
+  if (command.length === 0 && options.image === undefined)
     throw invalid(`expected a command after --name ${ref}; to change single settings: skein service update ${ref} --flag …`)
   const given = await specFrom(session, command, options)
   return write(session, ref, options, {

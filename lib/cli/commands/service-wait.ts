@@ -3,6 +3,7 @@ import type { Service } from '../../api/types.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { awaitedService, convergedText, followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
+import { addressesOf, addressLines } from './addresses.js'
 
 export interface WaitOptions {
   readonly detach?: boolean
@@ -22,11 +23,21 @@ export async function waitFor(
     const outcome = outcomes[index]
     return outcome === undefined ? `${name} is to run ${desired}` : convergedText(name, outcome)
   })
+  const addresses = await Promise.all(services.map((service) => addressesOf(session, service)))
+  texts.push(...services.flatMap(({ name }, index) => addressLines(name, addresses[index] ?? [])))
   const values = services.map((service, index) => {
     const outcome = outcomes[index]
     if (outcome === undefined) return { ...service, converged: false }
     const { running, desired, tookMs, away } = outcome
-    return { ...service, running, desired, tookMs, converged: true, ...(away.length > 0 && { away }) }
+    return {
+      ...service,
+      running,
+      desired,
+      tookMs,
+      converged: true,
+      ...(away.length > 0 && { away }),
+      ...(service.ports?.length && { addresses: addresses[index] }),
+    }
   })
   const ids = services.map(({ id }) => id).join('\n')
   const value = values.length === 1 ? (values[0] as object) : { items: values }

@@ -8,11 +8,11 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
 import { type Awaited, followAll, throwFirstFailure } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
-import type { Surroundings } from '../service-spec/settings.js'
+import type { Surroundings } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
-import { createService } from './service-create.js'
+import { createService, runImage } from './service-create.js'
 import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
@@ -22,10 +22,14 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   const service = program.command('service').description('what the cluster keeps running')
   const add = (usage: string, words: string): Command => addSharedOptions(service.command(usage).description(words))
   const create = service.command('create').description('create a service and wait until it runs')
-  create.argument('<command...>', 'what to run, after --')
+  create.argument('[command...]', 'what to run, after --; with --image, the arguments of its entrypoint')
   addSharedOptions(addSpecOptions(create, surroundings).option('--detach', 'do not wait until it runs'))
     .passThroughOptions()
     .action(act(createService))
+  const run = program.command('run <image> [command...]').description('run an image as a service, and print its address')
+  addSpecOptions(run.usage('<image> [flags] [-- <command...>]'), surroundings).option('-d, --detach', 'do not wait until it runs')
+  run.options.find(({ long }) => long === '--image')?.hideHelp()
+  addSharedOptions(run).action(act(runImage))
   const update = new UpdateCommand('update').description(
     'change the settings that flags name, and wait until they run everywhere',
   )
@@ -65,7 +69,7 @@ export const serviceColumns: readonly Column<Service>[] = [
     text: (service) => `${marks[toneOf(service)]} ${countText(service)}`,
     tone: toneOf,
   },
-  { head: 'DRIVER', text: ({ spec }) => spec.task.driver ?? 'process' },
+  { head: 'DRIVER', text: ({ spec }) => spec.task.driver ?? (spec.task.image === undefined ? 'process' : 'docker') },
   { head: 'COMMAND', text: ({ spec }) => (spec.task.command ?? []).join(' ') },
 ]
 

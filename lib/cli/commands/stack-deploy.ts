@@ -1,201 +1,132 @@
-import { existsSync } from 'node:fs'
-import { relative, resolve } from 'node:path'
-import type { Cluster, ConfigWithData, Service } from '../../api/types.js'
-import { SkeinError } from '../../base/errors.js'
-import type { ConfigPlan, Stack } from '../../compose/index.js'
-import type { ServiceSpec } from '../../model/service.js'
+/** `skein stack deploy` and `skein deploy`: compare a stack with its files, and carry out the difference. */
+import type { Service } from '../../api/types.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { fileReader } from '../read-file.js'
 import type { Session } from '../session.js'
+import { addressesOf, addressLines } from './addresses.js'
+import { confirm } from './stack-confirm.js'
+import { type FileFlags, readStackFiles } from './stack-files.js'
+import { sayUnreachableNames } from './stack-names.js'
+import { removeOutdated } from './stack-payloads.js'
+import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
 import { waitForAll } from './stack-wait.js'
 
-interface Done {
-  readonly networksCreated: string[]
-  readonly configsCreated: string[]
-  readonly configsUpdated: string[]
-  readonly created: string[]
-  readonly updated: string[]
-  readonly unchanged: string[]
-  readonly removed: string[]
+export interface DeployFlags extends FileFlags, PrepareFlags {
+  readonly detach?: boolean
+  /** Shows the changes first, and asks unless `yes` is set. */
+  readonly isConfirming?: boolean
+  readonly yes?: boolean
 }
 
-/** `skein stack deploy`: compares the stack with its files, and carries out the difference. */
-export async function deploy(
-  session: Session,
-  name: string,
-  options: { readonly composeFile: readonly string[]; readonly prune?: boolean; readonly detach?: boolean },
-): Promise<ExitCode> {
-  const { configPlan, deployPlan, loadStack } = await import('../../compose/index.js')
-  const { cwd, env } = session.world
-  const files = options.composeFile
-    .flatMap((each) => filesIn(each, cwd))
-    .map((each) => (each === '-' ? each : resolve(cwd, each)))
-  const stack = await loadStack(files, { stack: name, env, cwd, read: fileReader(session) })
-  sayNotes(session, stack)
-  const cluster = await session.cluster()
-  const current = await cluster.services.list({}, session.call)
-  if (current.stale) session.output.sayStale()
-  const plan = deployPlan(current.items, stack, { prune: options.prune ?? false })
-  const [taken] = plan.taken
-  if (taken !== undefined) {
-    const words = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
+/** The fields of the JSON answer, each with the line that is printed for a name in it. */
+const steps = {
+  networksCreated: '+ network % created',
+  secretsCreated: '+ secret % created',
+  secretsUpdated: '~ secret % updated',
+  configsCreated: '+ config % created',
+  configsUpdated: '~ config % updated',
+  created: '+ % created',
+  updated: '~ % updated',
+  unchanged: '= % unchanged',
+  removed: '- % removed',
+  secretsRemoved: '- secret % removed',
+  configsRemoved: '- config % removed',
+}
+const kinds = ['secret', 'config'] as const
+
+type Done = Record<keyof typeof steps, string[]>
+
+export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
+  const prepared = await prepareDeploy(session, await readStackFiles(session, name, flags), flags)
+  if (flags.isConfirming && !(await confirm(session, prepared, flags))) {
+    session.output.say('nothing was changed')
+    return exitCodes.failed
   }
-  const configs = configPlan(await presentConfigs(session, cluster, stack), stack)
-  refuseConflictingConfigs(configs)
-  const desired = [...plan.create, ...plan.update.map(({ spec }) => spec)]
-  await refuseUnknown(session, cluster, { specs: desired, stack })
-  const networks = await networksToMake(session, cluster, { specs: desired, stack })
-  const unchanged = plan.unchanged.map((service) => service.name)
-  const none = { networksCreated: [], configsCreated: [], configsUpdated: [], created: [], updated: [], removed: [] }
-  const done: Done = { ...none, unchanged }
-  const changed = await carryOut(session, cluster, { ...plan, networks, configs }, done)
-  const detach = options.detach ?? false
-  const lines = doneLines(done)
-  if (!detach) {
-    const services = [...changed, ...plan.unchanged]
-    lines.push(...(await waitForAll(session, { services, removed: plan.remove })))
+  const done = Object.fromEntries(Object.keys(steps).map((step) => [step, [] as string[]])) as Done
+  const services = await carryOut(session, prepared, done)
+  const lines: string[] = []
+  try {
+    if (!flags.detach) lines.push(...(await waitForAll(session, { services, removed: prepared.services.remove })))
+  } finally {
+    // This note may explain a failure, and must not replace its error.
+    await sayUnreachableNames(session, services).catch(() => undefined)
   }
-  const { notHonoured, warnings } = stack
-  session.output.value({ stack: name, ...done, notHonoured, warnings, converged: !detach }, lines.join('\n'), name)
+  for (const kind of kinds) done[`${kind}sRemoved`].push(...(await removeOutdated(session, kind, prepared[`${kind}s`], services)))
+  for (const service of services) lines.push(...addressLines(service.name, await addressesOf(session, service)))
+  const { name: stack, notHonoured, warnings } = prepared.stack
+  session.output.value(
+    { stack, ...done, notHonoured, warnings, converged: !flags.detach },
+    [...doneLines(done), ...lines].join('\n'),
+    stack,
+  )
   return exitCodes.done
 }
 
-/** Docker takes several files in one flag too, `-c a.yml,b.yml`; a name that holds a comma itself stays whole. */
-function filesIn(flag: string, cwd: string): readonly string[] {
-  return !flag.includes(',') || existsSync(resolve(cwd, flag)) ? [flag] : flag.split(',')
-}
-
-/** The cluster's configs that have the same names as the stack's configs. */
-async function presentConfigs({ call }: Session, cluster: Cluster, { configs }: Stack): Promise<readonly ConfigWithData[]> {
-  if (configs.length === 0) return []
-  const desired = new Set(configs.map(({ name }) => name))
-  const { items } = await cluster.configs.list({}, call)
-  return await Promise.all(items.filter(({ name }) => desired.has(name)).map(({ id }) => cluster.configs.get(id, call)))
-}
-
-function refuseConflictingConfigs({ taken, differing }: ConfigPlan<ConfigWithData>): void {
-  const [foreign] = taken
-  if (foreign !== undefined) {
-    const words = `config ${foreign.name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'config', name: foreign.name })
-  }
-  const [other] = differing
-  if (other !== undefined) {
-    const words = `config ${other.name} is there with other data, and those never change; give the new ones another \`name\`, as ${other.name}-2; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'config', name: other.name })
-  }
-}
-
-/** Checks for missing secrets and configs before any write, so that the deploy does not stop halfway. */
-async function refuseUnknown(
-  { call }: Session,
-  cluster: Cluster,
-  { specs, stack }: { readonly specs: readonly ServiceSpec[]; readonly stack: Stack },
-): Promise<void> {
-  const own = new Set(stack.configs.map(({ name }) => name))
-  const used = specs.flatMap(({ name: service, task: { secrets = [], configs = [] } }) => [
-    ...secrets.map((use) => ({ service, kind: 'secret' as const, name: typeof use === 'string' ? use : use.secret })),
-    ...configs.map((use) => ({ service, kind: 'config' as const, name: typeof use === 'string' ? use : use.config })),
-  ])
-  for (const kind of ['secret', 'config'] as const) {
-    const named = used.filter((use) => use.kind === kind && !(kind === 'config' && own.has(use.name)))
-    if (named.length === 0) continue
-    const known = new Set((await cluster[`${kind}s`].list({}, call)).items.map(({ name }) => name))
-    const missing = named.find(({ name }) => !known.has(name))
-    if (missing === undefined) continue
-    const words = `${missing.service}: the cluster has no ${kind} ${missing.name}; create it with \`skein ${kind} create ${missing.name} FILE\`; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: missing.name })
-  }
-}
-
-/** Returns the stack's networks that must be created. Throws if an external network is missing. */
-async function networksToMake(
-  { call }: Session,
-  cluster: Cluster,
-  { specs, stack }: { readonly specs: readonly ServiceSpec[]; readonly stack: Pick<Stack, 'networks'> },
-): Promise<Stack['networks']> {
-  if (specs.every(({ task }) => task.networks === undefined)) return []
-  const known = new Set((await cluster.networks.list({}, call)).items.map(({ name }) => name))
-  const lacking = stack.networks.filter(({ name }) => !known.has(name))
-  for (const { name } of lacking) known.add(name)
-  for (const { name, task } of specs) {
-    const missing = (task.networks ?? []).find((network) => !known.has(network))
-    if (missing === undefined) continue
-    const words = `${name}: the cluster has no network ${missing}; create it with \`skein network create ${missing}\`; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'network', ref: missing })
-  }
-  return lacking
-}
-
-type Plan = ReturnType<typeof import('../../compose/index.js').deployPlan<Service>> & {
-  readonly networks: Stack['networks']
-  readonly configs: ConfigPlan<ConfigWithData>
-}
-
-async function carryOut(session: Session, cluster: Cluster, plan: Plan, done: Done): Promise<readonly Service[]> {
-  const changed: Service[] = []
+/** Returns all services of the files, changed or not. */
+async function carryOut(session: Session, prepared: PreparedDeploy, done: Done): Promise<readonly Service[]> {
   try {
-    for (const network of plan.networks) {
-      await cluster.networks.create(network, session.call)
-      done.networksCreated.push(network.name)
-    }
-    for (const config of plan.configs.create) {
-      await cluster.configs.create(config, session.call)
-      done.configsCreated.push(config.name)
-    }
-    for (const { current, labels } of plan.configs.relabel) {
-      await cluster.configs.update(current.id, { labels }, session.call)
-      done.configsUpdated.push(current.name)
-    }
-    for (const spec of plan.create) {
-      changed.push(await cluster.services.create(spec, session.call))
-      done.created.push(spec.name)
-    }
-    for (const { current, spec } of plan.update) {
-      changed.push(await cluster.services.replace(current.id, spec, current.version, session.call))
-      done.updated.push(spec.name)
-    }
-    // A deploy also retries unchanged services that ran out of restart attempts. Writing the same spec again triggers that.
-    for (const service of plan.unchanged) {
-      if (service.running < service.desired)
-        await cluster.services.replace(service.id, service.spec, service.version, session.call)
-    }
-    for (const service of plan.remove) {
-      await cluster.services.remove(service.id, session.call)
-      done.removed.push(service.name)
-    }
+    await writeDefinitions(session, prepared, done)
+    return await writeServices(session, prepared, done)
   } catch (error) {
-    const sofar = doneLines(done)
-      .filter((line) => !line.startsWith('='))
-      .join(', ')
-    session.output.say(
-      `the deploy stopped half way; confirmed so far: ${sofar === '' ? 'nothing' : sofar}; the same command goes on from here`,
-    )
+    const sofar = doneLines({ ...done, unchanged: [] }).join(', ') || 'nothing'
+    session.output.say(`the deploy stopped half way; confirmed so far: ${sofar}; the same command goes on from here`)
     throw error
   }
-  return changed
 }
 
-function doneLines({ networksCreated, configsCreated, configsUpdated, created, updated, unchanged, removed }: Done): string[] {
-  return [
-    ...networksCreated.map((name) => `+ network ${name} created`),
-    ...configsCreated.map((name) => `+ config ${name} created`),
-    ...configsUpdated.map((name) => `~ config ${name} updated`),
-    ...created.map((name) => `+ ${name} created`),
-    ...updated.map((name) => `~ ${name} updated`),
-    ...unchanged.map((name) => `= ${name} unchanged`),
-    ...removed.map((name) => `- ${name} removed`),
-  ]
-}
-
-/** Prints the notes, sorted by file and line. */
-function sayNotes({ output, world }: Session, { file: first, notHonoured, warnings }: Stack): void {
-  const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
-  const files = [first, ...new Set(notes.map(({ file }) => file))]
-  notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
-  for (const { file, line, path, why } of notes) {
-    const shown = file === '-' ? 'stdin' : relative(world.cwd, file) || file
-    output.say(`${shown}:${line}  ${path}: ${why}`)
+async function writeDefinitions(session: Session, prepared: PreparedDeploy, done: Done): Promise<void> {
+  const cluster = await session.cluster()
+  for (const network of prepared.networks) {
+    await cluster.networks.create(network, session.call)
+    done.networksCreated.push(network.name)
   }
+  for (const kind of kinds) {
+    for (const payload of prepared[`${kind}s`].create) {
+      await cluster[`${kind}s`].create(payload, session.call)
+      done[`${kind}sCreated`].push(payload.name)
+    }
+    for (const { current, labels } of prepared[`${kind}s`].relabel) {
+      await cluster[`${kind}s`].update(current.id, { labels }, session.call)
+      done[`${kind}sUpdated`].push(current.name)
+    }
+  }
+}
+
+async function writeServices(
+  session: Session,
+  { stack, services: plan }: PreparedDeploy,
+  done: Done,
+): Promise<readonly Service[]> {
+  const { services } = await session.cluster()
+  const remove = async ({ id, name }: Service): Promise<void> => {
+    await services.remove(id, session.call)
+    done.removed.push(name)
+  }
+  // A service that was renamed in the file needs the ports of its old self.
+  const wanted = new Set(
+    stack.services.flatMap(({ ports = [] }) => ports.flatMap((port) => (typeof port === 'object' && port.published) || [])),
+  )
+  const isInTheWay = ({ ports = [] }: Service): boolean => ports.some(({ published = 0 }) => wanted.has(published))
+  for (const service of plan.remove.filter(isInTheWay)) await remove(service)
+  const changes = new Map(
+    [...plan.create.map((spec) => ({ spec, current: undefined })), ...plan.update].map((each) => [each.spec.name, each]),
+  )
+  const changed: Service[] = []
+  // Dependencies come first. Otherwise a service would start against the old version of its dependency.
+  for (const { spec, current } of stack.services.flatMap(({ name }) => changes.get(name) ?? [])) {
+    changed.push(
+      await (current ? services.replace(current.id, spec, current.version, session.call) : services.create(spec, session.call)),
+    )
+    done[current ? 'updated' : 'created'].push(spec.name)
+  }
+  // A deploy also retries unchanged services that ran out of restart attempts. Writing the same spec again triggers that.
+  for (const { id, name, spec, version, running, desired } of plan.unchanged) {
+    if (running < desired) await services.replace(id, spec, version, session.call)
+    done.unchanged.push(name)
+  }
+  for (const service of plan.remove.filter((each) => !isInTheWay(each))) await remove(service)
+  return [...changed, ...plan.unchanged]
+}
+
+function doneLines(done: Done): readonly string[] {
+  return Object.entries(steps).flatMap(([step, line]) => done[step as keyof Done].map((name) => line.replace('%', name)))
 }

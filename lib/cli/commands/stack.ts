@@ -1,34 +1,47 @@
 import type { Command } from 'commander'
-import type { Cluster, Config, List, Service, Task } from '../../api/types.js'
+import type { Cluster, Config, List, Secret, Service, Task } from '../../api/types.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { gathered } from '../flags.js'
 import type { Column } from '../print.js'
 import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
-import { deploy } from './stack-deploy.js'
+import type { DeployFlags } from './stack-deploy.js'
+import { addFileOptions, printConfig } from './stack-files.js'
 import { waitForAll } from './stack-wait.js'
 import { compare, inSlotOrder, taskColumns } from './task.js'
 
 export function addStackCommands(program: Command, act: Act): void {
   const stack = program.command('stack').description('services that belong together, from one file or several')
   const add = (usage: string, words: string): Command => addSharedOptions(stack.command(usage).description(words))
-  add('deploy <stack>', 'create or update the networks, configs and services of a stack file, and wait until they run')
-    .requiredOption(
-      '-c, --compose-file <file>',
-      'the stack file, - for stdin; may be repeated: a later one adds and wins',
-      gathered,
+  const named = add('deploy <stack>', 'create or update what a stack file defines, and wait until its services run')
+  addDeployOptions(addFileOptions(named, 'required')).action(act(deploy))
+  const found = program.command('deploy [stack]').description('find compose.yaml, show what will change, ask, and deploy it')
+  addDeployOptions(addFileOptions(addSharedOptions(found), 'found'))
+    .option('-y, --yes', 'do not ask')
+    .action(
+      act((session, name: string | undefined, flags: DeployFlags) => deploy(session, name, { ...flags, isConfirming: true })),
     )
-    .option('--prune', 'remove services of the stack that the files no longer name')
-    .option('--detach', 'do not wait until they run')
-    .action(act(deploy))
+  addFileOptions(add('config [stack]', 'print the merged stack file; with --format json, the specs'), 'found').action(
+    act(printConfig),
+  )
   add('ls', 'list the stacks').action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
-  add('rm <stack...>', 'remove all services, configs and networks of stacks, and wait until their processes have ended')
+  add('rm <stack...>', 'remove all services, secrets, configs and networks of stacks, and wait until their processes have ended')
     .option('--detach', 'do not wait until they have ended')
     .action(act(remove))
+}
+
+function addDeployOptions(command: Command): Command {
+  return command
+    .option('--prune', 'remove services of the stack that the files no longer name')
+    .option('-d, --detach', 'do not wait until they run')
+}
+
+/** Imports the deploy on first use, because it loads the YAML and validation libraries. */
+async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
+  return await (await import('./stack-deploy.js')).deploy(session, name, flags)
 }
 
 interface StackRow {
@@ -92,11 +105,12 @@ async function remove(
   const found = await Promise.all(stacks.map((stack) => partsOf(session, cluster, stack)))
   const services = found.flatMap((parts) => parts.services).map(({ id, name }) => ({ kind: 'services' as const, id, name }))
   const configs = found.flatMap((parts) => parts.configs).map(({ id, name }) => ({ kind: 'configs' as const, id, name }))
+  const secrets = found.flatMap((parts) => parts.secrets).map(({ id, name }) => ({ kind: 'secrets' as const, id, name }))
   const networksRemoved: string[] = []
-  const removed: { readonly services: string[]; readonly configs: string[] } = { services: [], configs: [] }
-  const names = (): string[] => [...removed.services, ...removed.configs, ...networksRemoved]
+  const removed: Record<'services' | 'secrets' | 'configs', string[]> = { services: [], secrets: [], configs: [] }
+  const names = (): string[] => [...removed.services, ...removed.secrets, ...removed.configs, ...networksRemoved]
   // Remove services first, because a config in use cannot be removed.
-  for (const { kind, id, name } of [...services, ...configs]) {
+  for (const { kind, id, name } of [...services, ...secrets, ...configs]) {
     await cluster[kind].remove(id, session.call).catch((error: unknown) => {
       session.output.say(`removed so far: ${names().join(', ') || 'nothing'}; ${name} failed: ${messageOf(error)}`)
       throw error
@@ -107,28 +121,35 @@ async function remove(
   for (const stack of stacks) networksRemoved.push(...(await removeNetworks(session, cluster, stack)))
   const lines = [
     ...removed.services.map((name) => `- ${name} removed`),
+    ...removed.secrets.map((name) => `- secret ${name} removed`),
     ...removed.configs.map((name) => `- config ${name} removed`),
     ...networksRemoved.map((name) => `- network ${name} removed`),
   ]
   // The service records are gone, but their processes may still be writing data.
   if (!detach) lines.push(...(await waitForAll(session, { services: [], removed: services })))
-  const value = { removed: removed.services, configsRemoved: removed.configs, networksRemoved }
+  const value = {
+    removed: removed.services,
+    configsRemoved: removed.configs,
+    networksRemoved,
+    ...(secrets.length > 0 && { secretsRemoved: removed.secrets }),
+  }
   session.output.value(value, lines.join('\n'), names().join('\n'))
   return exitCodes.done
 }
 
-/** The stack's services and configs. An interrupted deploy may have left only configs or networks. */
+/** The stack's services, secrets and configs. An interrupted deploy may have left no service. */
 async function partsOf(
   { call }: Session,
   cluster: Cluster,
   stack: string,
-): Promise<{ readonly services: readonly Service[]; readonly configs: readonly Config[] }> {
+): Promise<{ readonly services: readonly Service[]; readonly secrets: readonly Secret[]; readonly configs: readonly Config[] }> {
   const filter = { labels: { [stackLabel]: stack } }
   const [services, configs] = [await cluster.services.list(filter, call), await cluster.configs.list(filter, call)]
-  const isEmpty = services.items.length === 0 && configs.items.length === 0
+  const { items: secrets } = await cluster.secrets.list(filter, call)
+  const isEmpty = secrets.length === 0 && services.items.length === 0 && configs.items.length === 0
   if (isEmpty && (await cluster.networks.list(filter, call)).items.length === 0) throw noSuchStack(stack)
   const sorted = [...services.items].sort((a, b) => compare(a.name, b.name))
-  return { services: sorted, configs: [...configs.items].sort((a, b) => compare(a.name, b.name)) }
+  return { services: sorted, secrets, configs: [...configs.items].sort((a, b) => compare(a.name, b.name)) }
 }
 
 /** Returns the names of the removed networks. A network that another stack's service uses stays. */

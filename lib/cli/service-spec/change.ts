@@ -1,7 +1,10 @@
 /** Applies the changes requested by flags to a spec. Pure. */
 import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../base/errors.js'
+import { modeName } from '../../model/mode.js'
 import type { ServiceSpec } from '../../model/service.js'
-import type { ListSetting, ValueSetting } from './settings.js'
+import { forProcess } from './payload-flag.js'
+import { isKeyed, type ListSetting, type ValueSetting } from './setting.js'
 
 export type Change =
   /** `undefined` puts the setting back to its default. */
@@ -17,13 +20,14 @@ export type Change =
  */
 export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): ServiceSpec {
   const inOrder = [...changes].sort((a, b) => Number(b.type === 'remove') - Number(a.type === 'remove'))
-  return inOrder.reduce<ServiceSpec>(applyChange, spec)
+  const changed = inOrder.reduce<ServiceSpec>(applyChange, spec)
+  return changed.task.image === undefined ? asProcess(changed) : asContainer(changed)
 }
 
 /** The items to remove that the spec does not have, such as `env A`. They are most likely typos. */
 export function missingNames(spec: ServiceSpec, changes: readonly Change[]): readonly string[] {
   return changes.flatMap((change) => {
-    if (change.type !== 'remove') return []
+    if (change.type !== 'remove' || change.setting.opposite !== undefined) return []
     const { setting, names } = change
     const present = new Set(itemsOf(spec, setting).map(setting.nameOf))
     return names.filter((name) => !present.has(name)).map((name) => `${setting.flag} ${name}`)
@@ -31,10 +35,11 @@ export function missingNames(spec: ServiceSpec, changes: readonly Change[]): rea
 }
 
 /** The items of a list or the pairs of a map. Returns the defaults if the spec has none. */
-export function itemsOf(spec: ServiceSpec, { kind, path, fallback = [] }: ListSetting): readonly unknown[] {
+export function itemsOf(spec: ServiceSpec, { kind, path, fallback = [], expand }: ListSetting): readonly unknown[] {
   const value = valueAt(spec, path)
   const items = kind === 'map' ? Object.entries((value ?? {}) as object) : ((value ?? []) as readonly unknown[])
-  return items.length === 0 ? fallback : items
+  if (items.length === 0) return fallback
+  return expand === undefined ? items : items.flatMap(expand)
 }
 
 export function valueAt(spec: ServiceSpec, path: readonly string[]): unknown {
@@ -42,13 +47,49 @@ export function valueAt(spec: ServiceSpec, path: readonly string[]): unknown {
 }
 
 function applyChange(spec: ServiceSpec, change: Change): ServiceSpec {
-  if (change.type === 'set') return withValueAt(spec, change.setting.path, change.value)
+  if (change.type === 'set') return withSetting(spec, change.setting, change.value)
   const { setting } = change
   if (change.type === 'list') return withItemsAt(spec, setting, change.items)
   const before = itemsOf(spec, setting)
   const after = change.type === 'remove' ? without(before, change) : withItems(before, change)
   // Keep the spec as it was written if the items do not change.
   return isDeepStrictEqual(before, after) ? spec : withItemsAt(spec, setting, after)
+}
+
+function withSetting(spec: ServiceSpec, setting: ValueSetting, value: unknown): ServiceSpec {
+  const { path, clears = [] } = setting
+  if (path[0] === 'mode') return withValueAt(spec, pathInMode(spec, setting), value)
+  const cleared = value === undefined ? [] : clears
+  return withValueAt(
+    cleared.reduce((rest, other) => withValueAt(rest, other.split('.'), undefined), spec),
+    path,
+    value,
+  )
+}
+
+/** As in Docker, `--replicas` of a job is its number of completions. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+function pathInMode({ name, mode }: ServiceSpec, { flag, path }: ValueSetting): readonly string[] {
+  const kind = modeName(mode)
+  if (kind === 'replicated-job') return flag === 'replicas' ? ['mode', 'job', 'completions'] : path
+  if ((kind === 'replicated' && flag === 'replicas') || (kind === 'global-job' && path[1] === 'schedule')) return path
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag} does not apply to ${name}, whose mode is ${kind}`, { option: flag })
+}
+
+function asProcess(spec: ServiceSpec): ServiceSpec {
+  const { secrets, configs } = spec.task
+  const uses = { ...(secrets && { secrets: secrets.map(forProcess) }), ...(configs && { configs: configs.map(forProcess) }) }
+  return { ...spec, task: { ...spec.task, ...uses } }
+}
+
+/** Reads `--network host` as Docker does, and drops the aliases in networks that the task has left. */
+function asContainer(spec: ServiceSpec): ServiceSpec {
+  const { networks = ['default'], container } = spec.task
+  if (isDeepStrictEqual(networks, ['host']))
+    return asContainer(
+      withValueAt(withValueAt(spec, ['task', 'networks'], undefined), ['task', 'container', 'networkMode'], 'host'),
+    )
+  const left = Object.keys(container?.aliases ?? {}).filter((name) => !networks.includes(name))
+  return left.reduce((rest, name) => withValueAt(rest, ['task', 'container', 'aliases', name], undefined), spec)
 }
 
 function withItemsAt(spec: ServiceSpec, { kind, path }: ListSetting, items: readonly unknown[]): ServiceSpec {
@@ -63,11 +104,11 @@ function without(items: readonly unknown[], { setting, names }: Extract<Change, 
 
 /** Adds items. An existing map key keeps its position and takes the new value. An existing list item is left unchanged. */
 function withItems(before: readonly unknown[], { setting, items }: Extract<Change, { type: 'add' }>): readonly unknown[] {
-  const identityOf = setting.kind === 'map' ? setting.nameOf : setting.show
+  const identityOf = isKeyed(setting) ? setting.nameOf : setting.show
   const all = new Map(before.map((item) => [identityOf(item), item]))
   for (const item of items) {
     const identity = identityOf(item)
-    if (setting.kind === 'map' || !all.has(identity)) all.set(identity, item)
+    if (isKeyed(setting) || !all.has(identity)) all.set(identity, item)
   }
   return [...all.values()]
 }

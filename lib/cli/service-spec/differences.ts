@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceSpec } from '../../model/service.js'
 import { itemsOf, valueAt } from './change.js'
-import { type ListSetting, type Setting, settings, type ValueSetting } from './settings.js'
+import { isKeyed, type ListSetting, map, ofPair, type Setting, type ValueSetting, value } from './setting.js'
+import { settings } from './settings.js'
 
 export interface Difference {
   /** The setting's flag, without dashes. */
@@ -13,17 +14,17 @@ export interface Difference {
 }
 
 /** Settings of stack files and of the API, for which there is no flag. */
-const unflagged: readonly ValueSetting[] = [
-  {
-    kind: 'value',
-    flag: 'driver-options',
-    placeholder: '',
-    words: '',
-    path: ['task', 'options'],
-    fallback: 'none',
-    parse: String,
-    show: (value) => JSON.stringify(value),
-  },
+const unflagged: readonly Setting[] = [
+  ...Object.entries({
+    'driver-options': 'task.options',
+    'local-image': 'task.localImage.id',
+    completions: 'mode.job.completions',
+    aliases: 'task.container.aliases',
+    'stdin-open': 'task.container.openStdin',
+    pid: 'task.container.pidMode',
+    ipc: 'task.container.ipcMode',
+  }).map(([name, path]) => value(name, path, '', { parse: String, show: (given) => JSON.stringify(given) })),
+  map('pre-deploy-env', 'preDeploy.env', '', { show: ofPair.nameOf }),
 ]
 
 /** In the order of the table of settings. A default that is written out is no difference. */
@@ -46,15 +47,15 @@ function ofValue(was: ServiceSpec, now: ServiceSpec, setting: ValueSetting): rea
 }
 
 function ofItems(was: ServiceSpec, now: ServiceSpec, setting: ListSetting): readonly Difference[] {
-  const { flag, kind, nameOf, show } = setting
-  const identityOf = kind === 'map' ? nameOf : show
+  const { flag, nameOf, show } = setting
+  const identityOf = isKeyed(setting) ? nameOf : show
   const before = new Map(itemsOf(was, setting).map((item) => [identityOf(item), item]))
   const after = new Map(itemsOf(now, setting).map((item) => [identityOf(item), item]))
   const found: Difference[] = []
   for (const [identity, item] of before) {
     const next = after.get(identity)
     if (next === undefined) found.push({ flag, type: 'removed', text: `- ${flag} ${show(item)}` })
-    else if (kind === 'map' && !isDeepStrictEqual(item, next)) {
+    else if (isKeyed(setting) && !isDeepStrictEqual(item, next)) {
       const [old, text] = [show(item), show(next)]
       found.push({ flag, type: 'changed', text: `~ ${flag} ${old === text ? text : `${old} → ${text}`}` })
     }

@@ -3,7 +3,9 @@ import { type Command, InvalidArgumentError, Option, type OptionValues } from 'c
 import { SkeinError } from '../../base/errors.js'
 import { gathered } from '../flags.js'
 import type { Change } from './change.js'
-import { type ListSetting, type Surroundings, settings, type ValueSetting } from './settings.js'
+import { mountIn } from './long-flags.js'
+import type { ListSetting, Setting, Surroundings, ValueSetting } from './setting.js'
+import { settings } from './settings.js'
 
 /** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
 class Nothing {
@@ -13,12 +15,21 @@ class Nothing {
   }
 }
 
+/** The values of `--mode`. */
+export const modes = {
+  replicated: undefined,
+  global: 'global',
+  'replicated-job': { job: {} },
+  'global-job': { job: 'global' },
+} as const
+
 /** The flags of `service create`. */
 export function addSpecOptions(command: Command, surroundings: Surroundings): Command {
-  command.option('--name <name>', 'name of the service (default: the command with a random ending)')
+  command.option('--name <name>', 'name of the service (default: the image or command with a random ending)')
+  for (const option of createOptions(surroundings)) command.addOption(option)
   for (const setting of settings) {
     if (setting.kind === 'value') {
-      if (!setting.isUpdateOnly) command.addOption(valueOption(setting, surroundings))
+      if (!setting.isUpdateOnly) addValueOption(command, setting, valueOption(setting, surroundings))
     } else command.addOption(listOption(setting, surroundings))
   }
   return command.addOption(envFileOption())
@@ -27,16 +38,16 @@ export function addSpecOptions(command: Command, surroundings: Surroundings): Co
 /** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `refuseMixedForms`. */
 export function addChangeOptions(command: Command, surroundings: Surroundings): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
+  for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
   for (const setting of settings) {
-    if (setting.kind === 'value') {
-      command.addOption(valueOption(setting, surroundings, setting.none))
-      continue
+    if (setting.kind === 'value') addValueOption(command, setting, valueOption(setting, surroundings, setting.none))
+    else if (setting.opposite !== undefined) command.addOption(listOption(setting, surroundings))
+    else {
+      const { short: _, flag, removedBy = setting.kind === 'map' ? 'key' : 'name', ...rest } = setting
+      const remove = optionOf({ ...rest, flag: `${flag}-rm`, placeholder: `<${removedBy}>` }, 'take one away; may be repeated')
+      command.addOption(listOption(setting, surroundings).hideHelp())
+      command.addOption(listOption({ ...rest, flag: `${flag}-add` }, surroundings)).addOption(remove.argParser(removal(setting)))
     }
-    const { flag, placeholder, words } = setting
-    command.addOption(listOption(setting, surroundings).hideHelp())
-    command
-      .option(`--${flag}-add ${placeholder}`, `${words}; may be repeated`, gathering(setting, surroundings))
-      .option(`--${flag}-rm <${nameWord(setting)}>`, 'take one away; may be repeated', removal(setting))
   }
   return command.addOption(envFileOption())
 }
@@ -55,12 +66,19 @@ export function changesFrom(
     if (setting.kind === 'value') {
       const value: unknown = options[attributeOf(setting.flag)]
       if (value === undefined) return []
+      // commander stores `--x` as true and `--no-x` as false.
+      if (typeof value === 'boolean') return [{ type: 'set', setting, value: value !== isNegative(setting) || undefined }]
       if (!(value instanceof Nothing)) return [{ type: 'set', setting, value }]
       return [{ type: 'set', setting, value: form === 'update' ? undefined : parsed(setting, value.text, surroundings) }]
     }
-    const given = options[attributeOf(form === 'create' ? setting.flag : `${setting.flag}-add`)] as unknown[] | undefined
-    const items = [...(setting.flag === 'env' ? Object.entries(fileEnv) : []), ...(given ?? [])]
-    const names = options[attributeOf(`${setting.flag}-rm`)] as readonly string[] | undefined
+    const { flag, opposite } = setting
+    const itemsAt = (name: string) => options[attributeOf(name)] as readonly string[] | undefined
+    const items = [
+      ...(flag === 'env' ? Object.entries(fileEnv) : []),
+      ...((flag === 'mount' && itemsAt('volume')) || []),
+      ...(itemsAt(form === 'create' || opposite !== undefined ? flag : `${flag}-add`) ?? []),
+    ]
+    const names = opposite === undefined ? itemsAt(`${flag}-rm`) : itemsAt(opposite)?.map(setting.nameOf)
     return [
       ...(names === undefined ? [] : [{ type: 'remove' as const, setting, names }]),
       ...(items.length === 0 ? [] : [{ type: form === 'create' ? ('list' as const) : ('add' as const), setting, items }]),
@@ -73,7 +91,12 @@ export function changesFrom(
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function refuseMixedForms(form: 'create' | 'update', options: OptionValues): void {
+  if (form === 'update' && options.mode !== undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', '--mode: a service keeps its mode; remove it and create it again', {
+      option: 'mode',
+    })
   for (const setting of settings) {
+    if (setting.kind !== 'value' && setting.opposite !== undefined) continue
     const { flag } = setting
     const others = setting.kind === 'value' ? (setting.isUpdateOnly ? [flag] : []) : [`${flag}-add`, `${flag}-rm`]
     const wrong = form === 'update' ? (setting.kind === 'value' ? [] : [flag]) : others
@@ -88,36 +111,59 @@ export function refuseMixedForms(form: 'create' | 'update', options: OptionValue
 }
 
 function valueOption(setting: ValueSetting, surroundings: Surroundings, none: readonly string[] = []): Option {
-  const { flag, placeholder, words, fallback, choices } = setting
+  const { placeholder, words, fallback, choices } = setting
   const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' takes it away" : `; ${none[0]} takes it away`
-  const option = new Option(`--${flag} ${placeholder}`, `${words}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
+  if (placeholder === '') return optionOf(setting, words)
+  const option = optionOf(setting, `${words}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
   if (choices !== undefined) return option.choices(choices)
   return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
 }
 
 function listOption(setting: ListSetting, surroundings: Surroundings): Option {
-  const { flag, placeholder, words, short } = setting
-  const flags = `${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`
-  return new Option(flags, `${words}; may be repeated`).argParser(gathering(setting, surroundings))
+  return optionOf(setting, `${setting.words}; may be repeated`).argParser(gathering(setting, surroundings))
+}
+
+function optionOf({ short, flag, placeholder, group }: Setting, words: string): Option {
+  const option = new Option(`${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`.trim(), words)
+  return group === undefined ? option : option.helpGroup(group)
+}
+
+/** A flag without a value also gets its negation. The positive form comes first, or commander would make it the default. */
+function addValueOption(command: Command, setting: ValueSetting, option: Option): void {
+  const { flag, placeholder } = setting
+  if (placeholder !== '') command.addOption(option)
+  else if (isNegative(setting)) command.addOption(new Option(`--${flag.slice('no-'.length)}`).hideHelp()).addOption(option)
+  else command.addOption(option).addOption(new Option(`--no-${flag}`).hideHelp())
+}
+
+function isNegative({ flag }: Setting): boolean {
+  return flag.startsWith('no-')
+}
+
+/** Flags outside the table of settings. They describe a whole service. */
+function createOptions(surroundings: Surroundings): readonly Option[] {
+  return [
+    new Option('--mode <mode>', 'a number of tasks or one on each node; a job runs to completion').choices(Object.keys(modes)),
+    new Option('-v, --volume <mount>', 'the same as --mount').argParser(gathering({ parse: mountIn }, surroundings)),
+  ]
 }
 
 function envFileOption(): Option {
   return new Option('--env-file <file>', 'file of KEY=VALUE lines; single variables win; may be repeated').argParser(gathered)
 }
 
-function gathering({ parse }: ListSetting, surroundings: Surroundings): (text: string, before?: unknown[]) => unknown[] {
+function gathering(
+  { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
+  surroundings: Surroundings,
+): (text: string, before?: unknown[]) => unknown[] {
   return (text, before = []) => {
     const item = parse(text, surroundings)
-    return item === undefined ? before : [...before, item]
+    return item === undefined ? before : [...before, ...expand(item)]
   }
 }
 
 function removal({ nameIn = String }: ListSetting): (text: string, before?: readonly string[]) => readonly string[] {
   return (text, before = []) => [...before, nameIn(text)]
-}
-
-function nameWord({ kind, flag }: ListSetting): string {
-  return kind === 'map' ? 'key' : flag === 'constraint' ? 'expression' : flag === 'placement-pref' ? 'spread=attribute' : 'name'
 }
 
 /** The property name under which commander stores the flag. */

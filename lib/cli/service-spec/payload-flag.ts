@@ -1,21 +1,44 @@
-/** Parses `--secret` and `--config` into a source name and an optional target. */
+/** Parses `--secret` and `--config` into a source name and the settings of its file. */
 import { SkeinError } from '../../base/errors.js'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
+import { count, fileMode } from '../flags.js'
+
+type File = Omit<SecretUse, 'secret'>
 
 export function secretUse(flag: string): string | SecretUse {
-  const [secret, target] = nameAndTarget('secret', flag)
-  return target === undefined ? secret : { secret, target }
+  const [secret, file] = nameAndFile('secret', flag)
+  return Object.keys(file).length === 0 ? secret : { secret, ...file }
 }
 
 export function configUse(flag: string): string | ConfigUse {
-  const [config, target] = nameAndTarget('config', flag)
-  return target === undefined ? config : { config, target }
+  const [config, file] = nameAndFile('config', flag)
+  return Object.keys(file).length === 0 ? config : { config, ...file }
 }
 
-function nameAndTarget(option: 'secret' | 'config', flag: string): readonly [name: string, target: string | undefined] {
+/**
+ * The files of a process have a fixed owner and mode. Drops a mode that says the same, and refuses anything else.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export function forProcess<Use extends SecretUse | ConfigUse>(use: string | Use): string | Use {
+  if (typeof use === 'string') return use
+  const [option, name] = 'secret' in use ? (['secret', use.secret] as const) : (['config', use.config] as const)
+  const { uid, gid, mode, ...rest } = use
+  if (uid !== undefined || gid !== undefined)
+    throw refusal(
+      option,
+      name,
+      `${uid === undefined ? 'gid' : 'uid'}: files belong to the user that the peer and its tasks run as; leave it out`,
+    )
+  if (mode === undefined) return use
+  if (mode !== fileMode(fileModes[option]))
+    throw refusal(option, name, `mode: files of ${option}s have ${fileModes[option]} and no other; leave it out`)
+  return use.target === undefined ? name : (rest as Use)
+}
+
+function nameAndFile(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
   if (longForm.test(flag)) return readLongForm(option, flag)
   const equals = flag.indexOf('=')
-  return equals < 0 ? [flag, undefined] : [flag.slice(0, equals), flag.slice(equals + 1)]
+  return equals < 0 ? [flag, {}] : [flag.slice(0, equals), { target: flag.slice(equals + 1) }]
 }
 
 /** Docker's long syntax: `source=NAME,target=PATH`. */
@@ -23,23 +46,24 @@ const longForm = /^(?:source|src|target|uid|gid|mode)=/
 const fileModes = { secret: '0400', config: '0444' } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, target: string | undefined] {
-  const refuse = (why: string): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${why}`, { option, got: flag })
-  let [source, target]: (string | undefined)[] = []
+function readLongForm(option: 'secret' | 'config', flag: string): readonly [name: string, file: File] {
+  const refuse = (why: string): SkeinError => refusal(option, flag, why)
+  let source: string | undefined
+  let file: File = {}
   for (const part of flag.split(',')) {
     const equals = part.indexOf('=')
     const [key, value] = [part.slice(0, Math.max(0, equals)), part.slice(equals + 1)]
     if (value === '') throw refuse(`expected a value in ${part}`)
     if (key === 'source' || key === 'src') source = value
-    else if (key === 'target') target = value
-    else if (key === 'uid' || key === 'gid')
-      throw refuse(`${key}: files belong to the user that the peer and its tasks run as; leave it out`)
-    else if (key !== 'mode') throw refuse(`expected source=NAME,target=PATH,mode=${fileModes[option]}, got ${part}`)
-    // Docker reads the digits as octal, with or without the leading 0.
-    else if (Number.parseInt(value, 8) !== Number.parseInt(fileModes[option], 8) || !/^0?[0-7]{3}$/.test(value))
-      throw refuse(`mode: files of ${option}s have ${fileModes[option]} and no other; leave it out`)
+    else if (key === 'target') file = { ...file, target: value }
+    else if (key === 'uid' || key === 'gid') file = { ...file, [key]: count(value) }
+    else if (key === 'mode') file = { ...file, mode: fileMode(value) }
+    else throw refuse(`expected source=NAME,target=PATH,mode=${fileModes[option]}, got ${part}`)
   }
   if (source === undefined) throw refuse(`add source=NAME, the ${option}`)
-  return [source, target]
+  return [source, file]
+}
+
+function refusal(option: string, flag: string, why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${option} ${flag}: ${why}`, { option, got: flag })
 }

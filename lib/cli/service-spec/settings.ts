@@ -6,67 +6,24 @@
  * `--env` in `create`, and `--env-add` and `--env-rm` in an update.
  */
 import { resolve } from 'node:path'
-import { InvalidArgumentError } from 'commander'
-import { splitWords } from '../../compose/words.js'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
-import { count, cpus, duration, memoryBytes, pairOf, spreadOf } from '../flags.js'
-import { commandText, durationText, memoryText } from '../print.js'
+import { pairOf, spreadOf } from '../flags.js'
+import { containerSettings, portSetting } from './container-settings.js'
 import { configUse, secretUse } from './payload-flag.js'
-
-/** The context needed to parse a flag's value. */
-export interface Surroundings {
-  readonly cwd: string
-  readonly env: Readonly<Record<string, string | undefined>>
-}
-
-interface Common {
-  /** The flag without dashes. It also names the setting in printed differences. */
-  readonly flag: string
-  readonly placeholder: string
-  readonly words: string
-  /** The setting's path in a `ServiceSpec`. */
-  readonly path: readonly string[]
-}
-
-export interface ValueSetting extends Common {
-  readonly kind: 'value'
-  /** The default, as text. */
-  readonly fallback: string
-  /** @throws {InvalidArgumentError} */
-  readonly parse: (text: string, surroundings: Surroundings) => unknown
-  readonly show: (value: unknown) => string
-  readonly choices?: readonly string[]
-  /** Values that clear the setting in an update. Without them a limit could never be removed. */
-  readonly none?: readonly string[]
-  /** The flag does not exist for `create` and `update --name`, which take the setting in another way. */
-  readonly isUpdateOnly?: boolean
-}
-
-/** A repeatable flag. A map's items are pairs of key and value. */
-export interface ListSetting extends Common {
-  readonly kind: 'list' | 'map'
-  readonly short?: string
-  /** Returns undefined if the flag adds no item. @throws {InvalidArgumentError} */
-  readonly parse: (text: string, surroundings: Surroundings) => unknown
-  /** The name that `--…-rm` matches. `nameOf` takes it from an item, `nameIn` from the flag's value. */
-  readonly nameOf: (item: unknown) => string
-  readonly nameIn?: (text: string) => string
-  /** Formats an item. Items with equal text count as equal. Values of variables are omitted, because they may be secrets. */
-  readonly show: (item: unknown) => string
-  /** The default items. */
-  readonly fallback?: readonly unknown[]
-}
-
-export type Setting = ValueSetting | ListSetting
-
-const asText = { parse: (text: string) => text, show: String }
-const asCount = { parse: count, show: String }
-const asCpus = { parse: cpus, show: String, none: ['0'] }
-const asDuration = { parse: duration, show: (value: unknown) => durationText(Number(value)) }
-const asMemory = { parse: memoryBytes, show: (value: unknown) => memoryText(Number(value)), none: ['0'] }
-const asName = { parse: asText.parse, nameOf: String, show: String }
-type Pair = readonly [key: string, value: string]
-const ofPair = { nameOf: (item: unknown) => (item as Pair)[0] }
+import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
+import {
+  asCommand,
+  asCount,
+  asCpus,
+  asDuration,
+  asMemory,
+  asName,
+  asText,
+  ofPair,
+  type Pair,
+  type Setting,
+  type Surroundings,
+} from './setting.js'
 
 export const settings: readonly Setting[] = [
   {
@@ -76,8 +33,7 @@ export const settings: readonly Setting[] = [
     words: 'the new command in one text, quoted as in a shell; the same as -- COMMAND...',
     path: ['task', 'command'],
     fallback: 'none',
-    parse: wordsOf,
-    show: (value) => commandText(value as readonly string[]),
+    ...asCommand,
     isUpdateOnly: true,
   },
   {
@@ -132,6 +88,7 @@ export const settings: readonly Setting[] = [
   {
     kind: 'value',
     flag: 'workdir',
+    short: '-w',
     placeholder: '<dir>',
     words: 'working directory on the nodes; relative to this directory',
     path: ['task', 'workingDir'],
@@ -215,6 +172,7 @@ export const settings: readonly Setting[] = [
     parse: asText.parse,
     nameOf: (item) => constraintText(String(item)),
     nameIn: constraintText,
+    removedBy: 'expression',
     show: (item) => constraintText(String(item)),
   },
   {
@@ -226,6 +184,7 @@ export const settings: readonly Setting[] = [
     parse: spreadOf,
     nameOf: String,
     nameIn: spreadOf,
+    removedBy: 'spread=attribute',
     show: (item) => `spread=${String(item)}`,
   },
   {
@@ -259,7 +218,7 @@ export const settings: readonly Setting[] = [
     kind: 'value',
     flag: 'limit-cpu',
     placeholder: '<cpus>',
-    words: 'recorded; the process driver does not enforce it',
+    words: 'CPUs of each container; not enforced for processes',
     path: ['task', 'resources', 'limit', 'cpus'],
     fallback: 'none',
     ...asCpus,
@@ -268,7 +227,7 @@ export const settings: readonly Setting[] = [
     kind: 'value',
     flag: 'limit-memory',
     placeholder: '<amount>',
-    words: 'recorded; the process driver does not enforce it',
+    words: 'memory of each container; not enforced for processes',
     path: ['task', 'resources', 'limit', 'memoryBytes'],
     fallback: 'none',
     ...asMemory,
@@ -276,6 +235,7 @@ export const settings: readonly Setting[] = [
   {
     kind: 'map',
     flag: 'label',
+    short: '-l',
     placeholder: '<key=value>',
     words: 'label of the service',
     path: ['labels'],
@@ -287,20 +247,21 @@ export const settings: readonly Setting[] = [
     kind: 'value',
     flag: 'driver',
     placeholder: '<name>',
-    words: 'what runs the tasks',
+    words: 'what runs the tasks; docker if there is an image',
     path: ['task', 'driver'],
     fallback: 'process',
     ...asText,
     none: [''],
   },
+  portSetting,
+  ...inGroup('Containers:', containerSettings),
+  ...inGroup('Health:', healthSettings),
+  ...inGroup('Rollouts:', rolloutSettings),
+  ...inGroup('Jobs:', jobSettings),
 ]
 
-/** @throws {InvalidArgumentError} */
-function wordsOf(text: string): readonly string[] {
-  const split = splitWords(text)
-  if (!split.ok) throw new InvalidArgumentError(`Expected a command line: ${split.why}.`)
-  if (split.words.length === 0) throw new InvalidArgumentError('Expected a command, got an empty text.')
-  return split.words
+function inGroup(group: string, members: readonly Setting[]): readonly Setting[] {
+  return members.map((setting) => ({ ...setting, group }))
 }
 
 /** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
@@ -316,6 +277,7 @@ function constraintText(text: string): string {
   return text.trim().replace(/\s*(==|!=)\s*/, '$1')
 }
 
-function useText(name: string, { target = name }: { readonly target?: string }): string {
-  return target === name ? name : `${name}=${target}`
+function useText(name: string, { target = name, uid, gid, mode }: SecretUse | ConfigUse): string {
+  const access = Object.entries({ uid, gid, mode: mode?.toString(8) }).filter(([, value]) => value !== undefined)
+  return [target === name ? name : `${name}=${target}`, ...access.map((pair) => pair.join('='))].join(',')
 }

@@ -3,6 +3,7 @@
  * Operators may read a config's data.
  */
 
+import { timingSafeEqual } from 'node:crypto'
 import type { ControlVerbs } from '../../api/control.js'
 import type { Config, ConfigWithData, Secret } from '../../api/types.js'
 import { checkLabels } from '../../model/check-node.js'
@@ -19,11 +20,12 @@ export interface PayloadVerbsWorld extends Writer {
   view(): View
   /** Encrypts a secret's value so that only managers can read it. */
   seal(id: string, data: Uint8Array): Uint8Array
+  open(secret: SecretRecord): Uint8Array
 }
 
 type PayloadVerb = Extract<keyof ControlVerbs, `secrets.${string}` | `configs.${string}`>
 
-export function payloadVerbs({ view, submit, once, seal }: PayloadVerbsWorld): Handlers<PayloadVerb> {
+export function payloadVerbs({ view, submit, once, seal, open }: PayloadVerbsWorld): Handlers<PayloadVerb> {
   const secretOf = (ref: string): SecretRecord => resolveSecret(view(), ref)
   const configOf = (ref: string): ConfigRecord => resolveConfig(view(), ref)
   const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })
@@ -35,6 +37,10 @@ export function payloadVerbs({ view, submit, once, seal }: PayloadVerbsWorld): H
       return presentSecret(secretOf(id))
     },
     'secrets.get': async ({ ref }) => presentSecret(secretOf(ref)),
+    'secrets.matches': async ({ ref, data }) => {
+      const value = open(secretOf(ref))
+      return value.length === data.length && timingSafeEqual(value, data)
+    },
     'secrets.list': async ({ filter }) =>
       list(
         [...view().secrets()]

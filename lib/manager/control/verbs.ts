@@ -28,7 +28,13 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     }),
     ...serviceVerbs({ store, submit, once, endpoints: (id) => world.endpoints(id) }),
     ...taskVerbs(view, world),
-    ...payloadVerbs({ view, submit, once, seal: (id, data) => world.sealSecret(id, data) }),
+    ...payloadVerbs({
+      open: (secret) => world.openSecret(secret),
+      view,
+      submit,
+      once,
+      seal: (id, data) => world.sealSecret(id, data),
+    }),
     ...networkVerbs({ view, submit, once }),
     ...kvVerbs(store, { submit, once }),
   }

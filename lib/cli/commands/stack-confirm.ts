@@ -1,0 +1,42 @@
+/** Shows what `skein deploy` will change, and asks. */
+import { SkeinError } from '../../base/errors.js'
+import { commandText } from '../print.js'
+import { differences } from '../service-spec/differences.js'
+import type { Session } from '../session.js'
+import type { PreparedDeploy } from './stack-prepare.js'
+
+/** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
+export async function confirm(
+  { world, output }: Session,
+  prepared: PreparedDeploy,
+  { yes = false }: { readonly yes?: boolean },
+): Promise<boolean> {
+  const { name } = prepared.stack
+  const lines = changeLines(prepared)
+  output.say(lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines].join('\n  '))
+  if (yes || lines.length === 0) return true
+  if (!world.isTyped) {
+    const words = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'yes' })
+  }
+  world.stderr.write('Deploy? [y/N] ')
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+}
+
+function changeLines(prepared: PreparedDeploy): readonly string[] {
+  const { stack, networks, services } = prepared
+  return [
+    ...stack.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
+    ...networks.map(({ name }) => `+ network ${name}`),
+    ...(['secret', 'config'] as const).flatMap((kind) => [
+      ...prepared[`${kind}s`].create.map(({ name }) => `+ ${kind} ${name}`),
+      ...prepared[`${kind}s`].relabel.map(({ current }) => `~ ${kind} ${current.name}: labels`),
+    ]),
+    ...services.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
+    ...services.update.flatMap(({ current, spec }) => [
+      `~ ${spec.name}`,
+      ...differences(current.spec, spec).map(({ text }) => `    ${text}`),
+    ]),
+    ...services.remove.map(({ name }) => `- ${name}`),
+  ]
+}

@@ -1,0 +1,103 @@
+/** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
+import { isDeepStrictEqual } from 'node:util'
+import type { Service } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
+import { withGenerations } from '../../compose/generations.js'
+import type { Stack } from '../../compose/load.js'
+import { inStartOrder } from '../../compose/relations.js'
+import { findLevel } from '../../model/level.js'
+import { refuseModeChange } from '../../model/mode-schema.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { levelOfSpec } from '../../model/spec-level.js'
+import type { Session } from '../session.js'
+import { type PayloadPlan, planPayloads } from './stack-payloads.js'
+
+export interface PrepareFlags {
+  readonly prune?: boolean
+}
+
+export interface PreparedDeploy {
+  /** The stack with its final specs, each after its dependencies. */
+  readonly stack: Stack
+  readonly services: DeployPlan<Service>
+  /** The networks to create. */
+  readonly networks: Stack['networks']
+  readonly secrets: PayloadPlan
+  readonly configs: PayloadPlan
+}
+
+/** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
+export async function prepareDeploy(session: Session, given: Stack, flags: PrepareFlags): Promise<PreparedDeploy> {
+  const { items: current, stale } = await (await session.cluster()).services.list({}, session.call)
+  if (stale) session.output.sayStale()
+  const secrets = await planPayloads(session, 'secret', given, current)
+  const configs = await planPayloads(session, 'config', given, current)
+  const networks = await networksToMake(session, given)
+  const specs = (await withinLevel(session, inStartOrder(given.services)))
+    .map((spec) => withGenerations(spec, 'secret', secrets.names))
+    .map((spec) => withGenerations(spec, 'config', configs.names))
+  const stack = { ...given, services: specs }
+  const services = deployPlan(current, stack, flags)
+  refuseImpossible(services)
+  return { stack, services, networks, secrets, configs }
+}
+
+function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
+  if (taken !== undefined) {
+    const words = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
+  }
+  for (const spec of create) newServiceSpec(spec)
+  for (const { current, spec } of update) refuseModeChange(current.spec, newServiceSpec(spec, current.spec))
+}
+
+/** During an upgrade, a stack file of an earlier release deploys as it did: without the keys that the release ignored. */
+async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Promise<readonly ServiceSpec[]> {
+  if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
+  const cluster = await session.cluster()
+  const { level = 1 } = await cluster.clusterStatus(session.call)
+  if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
+  // A new cluster raises its level by itself, and a write waits for that.
+  const finding = findLevel({ level }, (await cluster.nodes.list(session.call)).items)
+  if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
+  return specs.map((spec) => {
+    if (levelOfSpec(spec) <= level) return spec
+    const {
+      ports,
+      update,
+      rollback,
+      dependsOn,
+      task: { health, ...task },
+      ...rest
+    } = spec
+    const older = { ...rest, task }
+    const needs = `level ${levelOfSpec(spec)}, and the cluster is at level ${level} (skein level show)`
+    if (levelOfSpec(older) > level)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} needs ${needs}; nothing was changed`, { what: 'level' })
+    const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
+    const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))
+    session.output.say(`${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
+    return older
+  })
+}
+
+/** Returns the stack's networks that must be created. Throws if an external network is missing. */
+async function networksToMake(session: Session, { services, networks }: Stack): Promise<Stack['networks']> {
+  if (services.every(({ task }) => task.networks === undefined)) return []
+  const { items } = await (await session.cluster()).networks.list({}, session.call)
+  const stored = new Map(items.map((network) => [network.name, network]))
+  const known = new Set([...items, ...networks].map(({ name }) => name))
+  for (const { name, task } of services) {
+    const missing = (task.networks ?? []).find((network) => !known.has(network))
+    if (missing === undefined) continue
+    const words = `${name}: the cluster has no network ${missing}; create it with \`skein network create ${missing}\`; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'network', ref: missing })
+  }
+  for (const { name, engine } of networks) {
+    if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
+      session.output.say(`network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
+  }
+  return networks.filter(({ name }) => !stored.has(name))
+}

@@ -1,0 +1,99 @@
+/** Parses `--publish` and `--mount`, in Docker's short forms and as lists of `key=value`. */
+import { InvalidArgumentError } from 'commander'
+import { hostPath, parseVolume, propagations } from '../../compose/mount-text.js'
+import type { Mount } from '../../model/mount.js'
+import type { Port } from '../../model/port.js'
+import { parsePorts } from '../../model/short-ports.js'
+import { count, fileMode, memoryBytes, pairOf } from '../flags.js'
+import type { Surroundings } from './setting.js'
+
+type Fields = Readonly<Record<string, unknown>>
+/** Maps a key of the flag to the fields that it sets. The model validates the result. */
+type Keys = Readonly<Record<string, (text: string, before: Fields) => Fields>>
+
+const field =
+  (name: string, parse: (text: string) => unknown = String) =>
+  (text: string) => ({ [name]: parse(text) })
+const entry = (name: string) => (text: string, before: Fields) => ({
+  [name]: { ...(before[name] as Fields), ...Object.fromEntries([pairOf(text)]) },
+})
+
+const portKeys: Keys = {
+  name: field('name'),
+  target: field('target', count),
+  published: field('published', count),
+  protocol: field('protocol'),
+  mode: field('mode'),
+  address: field('address'),
+  balance: field('balance'),
+}
+
+const mountKeys: Keys = {
+  type: field('type'),
+  source: field('source'),
+  src: field('source'),
+  target: field('target'),
+  destination: field('target'),
+  dst: field('target'),
+  readonly: field('readOnly', isOn),
+  ro: field('readOnly', isOn),
+  'bind-propagation': field('propagation'),
+  'volume-nocopy': field('noCopy', isOn),
+  'volume-driver': field('driver'),
+  'volume-label': entry('labels'),
+  'volume-opt': entry('driverOptions'),
+  'tmpfs-size': field('sizeBytes', memoryBytes),
+  'tmpfs-mode': field('mode', fileMode),
+}
+
+/** The ports of a flag, or of an item of a spec. */
+export function portsIn(item: unknown): readonly Port[] {
+  if (typeof item === 'object') return [item as Port]
+  const text = String(item)
+  return text.includes('=') ? [fieldsIn(text, portKeys)] : parsePorts(text, '--publish')
+}
+
+/** The name by which `--publish-rm` finds a port. As in Docker it is the target, if the port has one. */
+export function portName({ target, published, name, protocol = 'tcp' }: Port): string {
+  return `${target ?? published ?? name}/${protocol}`
+}
+
+export function portText({ target, published, address, protocol, mode, name, balance }: Port): string {
+  const numbers = [address, published, target ?? '$PORT'].filter((each) => each !== undefined).join(':')
+  return [protocol === 'udp' ? `${numbers}/udp` : numbers, mode === 'host' && mode, name, balance].filter(Boolean).join(' ')
+}
+
+export function mountIn(text: string, { cwd, env }: Surroundings): Mount {
+  const bases = { dir: cwd, home: env.HOME }
+  if (/^[-a-z]+[=,]/.test(text)) {
+    const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount
+    return mount.type === 'bind' && mount.source ? { ...mount, source: hostPath(mount.source, bases) } : mount
+  }
+  const parsed = parseVolume(text, bases)
+  if (parsed?.ignored.length === 0) return parsed.mount
+  const options = ['ro', 'nocopy', ...propagations].join(', ')
+  throw new InvalidArgumentError(
+    `Expected type=volume,source=NAME,target=PATH, or [SOURCE:]TARGET[:OPTIONS] with options from ${options}.`,
+  )
+}
+
+/** Omits the driver's options, because they may hold a password. */
+export function mountText(mount: Mount): string {
+  return `${('source' in mount && mount.source) || mount.type}:${mount.target}${mount.readOnly ? ':ro' : ''}`
+}
+
+/** A part in double quotes may hold commas, as in `"volume-opt=o=addr=nas,rw"`. */
+function fieldsIn(text: string, keys: Keys): Fields {
+  let fields: Fields = {}
+  for (const [whole, part = whole] of text.matchAll(/"([^"]*)"|[^,]+/g)) {
+    const [key, value] = part.includes('=') ? pairOf(part) : [part, '']
+    if (!Object.hasOwn(keys, key)) throw new InvalidArgumentError(`Unknown key ${key}; expected ${Object.keys(keys).join(', ')}.`)
+    fields = { ...fields, ...keys[key]?.(value, fields) }
+  }
+  return fields
+}
+
+function isOn(text: string): boolean {
+  if (!['', 'true', '1', 'false', '0'].includes(text)) throw new InvalidArgumentError(`Expected true or false, got ${text}.`)
+  return text !== 'false' && text !== '0'
+}

@@ -1,0 +1,97 @@
+/** The flags for health checks, rollouts, jobs and the order between services. */
+import type { HealthCheck } from '../../model/health.js'
+import { type Dependency, resolveDependency } from '../../model/order.js'
+import { ratio } from '../flags.js'
+import { asCommand, asCount, asDuration, asOptionalText, asText, list, type Setting, toggle, value } from './setting.js'
+
+const at = 'task.health'
+/** A check is of one kind, so choosing a kind removes the others. */
+const clears = ['command', 'http', 'tcp', 'disabled'].map((kind) => `${at}.${kind}`)
+const portIn = (text: string) => (text === '' ? {} : { port: /^\d+$/.test(text) ? Number(text) : text })
+const dependency = (item: unknown) => resolveDependency(item as Dependency)
+
+export const healthSettings: readonly Setting[] = [
+  value('health-cmd <command>', `${at}.command`, 'a shell command that succeeds while the task is healthy', {
+    ...asCommand,
+    parse: (text) => ['/bin/sh', '-c', text],
+    none: [''],
+    clears,
+  }),
+  value('health-http <path>', `${at}.http`, 'as /health on the first port, or 8080/health', {
+    parse: (text) => ({ path: text.replace(/^[^/]*/, '') || '/', ...portIn(text.replace(/\/.*/, '')) }),
+    show: probeText,
+    clears,
+  }),
+  value('health-tcp <port>', `${at}.tcp`, 'a port, by number or name, that must accept connections', {
+    parse: portIn,
+    show: probeText,
+    clears,
+  }),
+  value('health-interval <duration>', `${at}.intervalMs`, 'between probes', asDuration),
+  value('health-timeout <duration>', `${at}.timeoutMs`, 'for one probe', asDuration),
+  value('health-retries <n>', `${at}.retries`, 'failed probes in a row that replace a task', asCount),
+  value(
+    'health-start-period <duration>',
+    `${at}.startPeriodMs`,
+    'failed probes do not count this long after the start',
+    asDuration,
+  ),
+  value('health-start-interval <duration>', `${at}.startIntervalMs`, 'between probes until the first success', asDuration),
+  { ...toggle('no-healthcheck', `${at}.disabled`, "run no check, not even the image's"), clears: [at] },
+]
+
+export const rolloutSettings: readonly Setting[] = [
+  ...policySettings('update', ['rollback', 'pause', 'continue']),
+  ...policySettings('rollback', ['pause', 'continue']),
+  value('min-running <n>', 'availability.minRunning', 'tasks that keep running during updates and drains', {
+    ...asCount,
+    none: [''],
+  }),
+  list('depends-on <service[:condition]>', 'dependsOn', 'start after it, as db or db:service_healthy', {
+    parse: (text) => {
+      const [service, condition] = text.split(':')
+      return condition === undefined ? service : { service, condition }
+    },
+    nameOf: (item) => dependency(item).service,
+    show: (item) => `${dependency(item).service}:${dependency(item).condition}`,
+    isKeyed: true,
+  }),
+  value('pre-deploy <command>', 'preDeploy.command', 'runs once before the first task of each version', {
+    ...asCommand,
+    none: [''],
+  }),
+  value('pre-deploy-timeout <duration>', 'preDeploy.timeoutMs', 'how long that command may run', { ...asDuration, none: ['0'] }),
+]
+
+export const jobSettings: readonly Setting[] = [
+  value('max-concurrent <n>', 'mode.job.parallel', 'tasks of a job that run at once', asCount),
+  value('schedule <cron>', 'mode.schedule.cron', 'run a job at these times, as "0 3 * * *"', asOptionalText),
+  value('schedule-timezone <zone>', 'mode.schedule.timezone', 'as Europe/Berlin', { ...asOptionalText, fallback: 'UTC' }),
+  value('schedule-overlap <action>', 'mode.schedule.overlap', 'skip or replace, when the last run has not ended', {
+    ...asOptionalText,
+    fallback: 'skip',
+  }),
+]
+
+function policySettings(kind: 'update' | 'rollback', actions: readonly string[]): readonly Setting[] {
+  return [
+    value(`${kind}-parallelism <n>`, `${kind}.parallelism`, 'tasks replaced at once, 0 for all', { ...asCount, none: [''] }),
+    value(`${kind}-delay <duration>`, `${kind}.delayMs`, 'between two steps', asDuration),
+    value(`${kind}-order <order>`, `${kind}.order`, 'whether a new task starts before the old one stops', {
+      ...asText,
+      choices: ['start-first', 'stop-first'],
+    }),
+    value(`${kind}-failure-action <action>`, `${kind}.onFailure`, `when the ${kind} fails`, { ...asText, choices: actions }),
+    value(`${kind}-monitor <duration>`, `${kind}.monitorMs`, 'how long each new task is watched', asDuration),
+    value(`${kind}-max-failure-ratio <ratio>`, `${kind}.maxFailureRatio`, 'share of the tasks that may fail', {
+      parse: ratio,
+      show: String,
+    }),
+    value(`${kind}-progress-deadline <duration>`, `${kind}.progressDeadlineMs`, 'for a new task to get healthy', asDuration),
+  ]
+}
+
+function probeText(probe: unknown): string {
+  const { port = '', path = '' } = probe as Partial<NonNullable<HealthCheck['http']>>
+  return `${port}${path}` || 'the first port'
+}

@@ -1,0 +1,112 @@
+/** Reads `deploy:` of a service. */
+import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
+import { type Field, readCount, readCpus, readDuration, readMemory, readText, readTexts, wrong } from './fields.js'
+import { knownDeployKeys, knownReservationKeys } from './keys.js'
+import { type Findings, refuse, report } from './notes.js'
+import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader, readInteger, readLabels } from './readers.js'
+
+export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
+
+export function deployReader(driver: string) {
+  const amounts = { cpus: readCpus, memory: readMemory }
+  const pids: Reader<number> =
+    driver === 'docker' ? readInteger : (field, findings) => report(field, 'it applies to containers only', findings)
+  return mapOf(
+    {
+      mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
+      replicas: readCount,
+      labels: readLabels,
+      restart_policy: readRestart,
+      placement: readPlacement,
+      resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
+      update_config: policyReader(choiceOf('rollback', 'pause', 'continue')),
+      rollback_config: policyReader(readRollbackAction),
+      'x-skein-min-running': readCount,
+      'x-skein-parallel': readCount,
+      'x-skein-schedule': readSchedule,
+    },
+    knownDeployKeys,
+  )
+}
+
+/** @param field The `deploy` section. */
+export function modeOf(deploy: DeployValues, field: Field, findings: Findings): ServiceSpec['mode'] {
+  const { replicas, 'x-skein-schedule': schedule, 'x-skein-parallel': parallel } = deploy
+  const { mode = schedule === undefined ? 'replicated' : 'replicated-job' } = deploy
+  if (replicas !== undefined && mode.startsWith('global'))
+    refuse(fieldAt(field, 'replicas'), `mode ${mode} runs one task on each node; remove one of the two keys`, findings)
+  if (parallel !== undefined && mode !== 'replicated-job')
+    refuse(fieldAt(field, 'x-skein-parallel'), 'needs `mode: replicated-job`', findings)
+  if (schedule !== undefined && !mode.endsWith('-job'))
+    refuse(fieldAt(field, 'x-skein-schedule'), 'needs `mode: replicated-job` or `mode: global-job`', findings)
+  if (mode === 'global') return mode
+  if (mode === 'replicated') return replicas === undefined ? undefined : { replicas }
+  if (replicas === 0) {
+    report(fieldAt(field, 'mode'), 'a job needs a task, so this becomes a service without replicas', findings)
+    return { replicas }
+  }
+  // As in Swarm, `replicas` of a job is both the number of completions and the number that run at once.
+  const job = mode === 'global-job' ? 'global' : defined({ completions: replicas, parallel: parallel ?? replicas })
+  return { job, ...defined({ schedule }) }
+}
+
+function readRestart(field: Field, findings: Findings): RestartPolicy {
+  const given = mapOf({
+    condition: choiceOf('any', 'on-failure', 'none'),
+    delay: readDuration,
+    max_attempts: readCount,
+    window: readDuration,
+  })(field, findings)
+  return defined({ when: given.condition, delayMs: given.delay, attemptsMax: given.max_attempts, windowMs: given.window })
+}
+
+function readPlacement(field: Field, findings: Findings): Placement {
+  const given = mapOf({
+    constraints: readTexts,
+    preferences: listOf((item) => mapOf({ spread: readText })(item, findings).spread, 'a list of `spread: node.labels.NAME`'),
+    max_replicas_per_node: readCount,
+  })(field, findings)
+  return defined({ constraints: given.constraints, spread: given.preferences, maxPerNode: given.max_replicas_per_node })
+}
+
+function policyReader<Action extends string>(readAction: Reader<Action>) {
+  const readKeys = mapOf({
+    parallelism: readCount,
+    delay: readDuration,
+    order: choiceOf('start-first', 'stop-first'),
+    failure_action: readAction,
+    monitor: readDuration,
+    max_failure_ratio: readRatio,
+    'x-skein-progress-deadline': readDuration,
+  })
+  return (field: Field, findings: Findings) => {
+    const given = readKeys(field, findings)
+    return defined({
+      parallelism: given.parallelism,
+      delayMs: given.delay,
+      order: given.order,
+      onFailure: given.failure_action,
+      monitorMs: given.monitor,
+      maxFailureRatio: given.max_failure_ratio,
+      progressDeadlineMs: given['x-skein-progress-deadline'],
+    })
+  }
+}
+
+/** Files often share one anchor between `update_config` and `rollback_config`, so `rollback` is not an error. */
+function readRollbackAction(field: Field, findings: Findings): 'pause' | 'continue' | undefined {
+  const action = choiceOf('pause', 'continue', 'rollback')(field, findings)
+  return action === 'rollback' ? report(field, 'a rollback never rolls back; it pauses', findings) : action
+}
+
+function readRatio(field: Field, findings: Findings): number | undefined {
+  const ratio = field.source.kind === 'scalar' ? Number(field.source.text) : Number.NaN
+  return ratio >= 0 && ratio <= 1 ? ratio : wrong(field, 'a number from 0 to 1', findings)
+}
+
+const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: choiceOf('skip', 'replace') })
+
+function readSchedule(field: Field, findings: Findings) {
+  const { cron, ...rest } = field.source.kind === 'scalar' ? { cron: field.source.text } : readScheduleKeys(field, findings)
+  return cron === undefined ? refuse(field, 'missing `cron`, as "0 3 * * *"', findings) : { cron, ...rest }
+}

@@ -1,0 +1,58 @@
+/** Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. */
+import type { PayloadKind } from '../model/payload.js'
+import type { ServiceSpec } from '../model/service.js'
+import { namespaceLabel } from './deploy-plan.js'
+
+interface Named {
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+}
+
+/** Holds the name of the first generation. It tells a counted name from a name that a user ended with `-2`. */
+const generationLabel = 'skein.generation-of'
+const nameLengthMax = 64
+
+/** The stack's existing generations of a secret or config, newest first. */
+export function generationsOf<Current extends Named>(desired: Named, current: readonly Current[]): readonly Current[] {
+  return current
+    .filter(({ name, labels }) => (labels[generationLabel] ?? name) === desired.name)
+    .filter(({ labels }) => labels[namespaceLabel] === desired.labels[namespaceLabel])
+    .sort((a, b) => numberOf(b) - numberOf(a))
+}
+
+/** The first name after the newest generation that is not in `taken`. */
+export function nextName(first: string, newest: Named, taken: ReadonlySet<string>): string {
+  for (let number = numberOf(newest) + 1; ; number++) {
+    const suffix = `-${number}`
+    const name = `${first.slice(0, nameLengthMax - suffix.length)}${suffix}`
+    if (!taken.has(name)) return name
+  }
+}
+
+export function asGeneration<Desired extends Named>(desired: Desired, name: string): Desired {
+  return name === desired.name ? desired : { ...desired, name, labels: { ...desired.labels, [generationLabel]: desired.name } }
+}
+
+/** The names of the secrets or configs that a spec uses. */
+export function namesUsed({ task }: ServiceSpec, kind: PayloadKind): readonly string[] {
+  return (task[`${kind}s`] ?? []).map(nameIn)
+}
+
+/** Points a spec at other generations. The tasks find the files at the same paths as before. */
+export function withGenerations(spec: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
+  const uses = spec.task[`${kind}s`]?.map((use) => {
+    const first = nameIn(use)
+    const name = names.get(first) ?? first
+    return name === first ? use : { [kind]: name, target: first, ...(typeof use !== 'string' && { ...use, [kind]: name }) }
+  })
+  return uses === undefined ? spec : { ...spec, task: { ...spec.task, [`${kind}s`]: uses } }
+}
+
+function nameIn(use: string | { readonly secret: string } | { readonly config: string }): string {
+  if (typeof use === 'string') return use
+  return 'secret' in use ? use.secret : use.config
+}
+
+function numberOf({ name, labels }: Named): number {
+  return labels[generationLabel] === undefined ? 1 : Number(/-(\d{1,9})$/.exec(name)?.[1] ?? 1)
+}

@@ -1,0 +1,36 @@
+/** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
+import { relative, resolve } from 'node:path'
+import { stringify } from 'yaml'
+import type { LineBook } from './line-book.js'
+import type { Source, SourceMap, SourceScalar } from './source.js'
+
+/** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
+const pathKeys = /^\/(?:(?:secrets|configs)\/[^/]+\/file|services\/[^/]+\/(?:build|build\/context|working_dir|label_file))$/
+const mountKeys = /^\/services\/[^/]+\/volumes(?:\/source)?$/
+/** Shared values below this depth stay YAML aliases. Expanding them at any depth could take exponential time. */
+const expandedDepth = 4
+
+export function printStack(root: SourceMap, lines: LineBook): string {
+  const done = new Map<Source, unknown>()
+  const plain = (source: Source, keys: string, depth: number): unknown => {
+    if (source.kind === 'scalar') return scalarOf(source, keys, lines)
+    if (depth > expandedDepth && done.has(source)) return done.get(source)
+    const value =
+      source.kind === 'list'
+        ? source.items.map((item) => plain(item, keys, depth + 1))
+        : new Map(source.entries.map(({ key, value }) => [key, plain(value, `${keys}/${key}`, depth + 1)]))
+    done.set(source, value)
+    return value
+  }
+  const entries = root.entries.filter(({ key }) => !key.startsWith('x-'))
+  return stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1' })
+}
+
+function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineBook): unknown {
+  // `1.10` and `0440` would change their meaning if they were printed as numbers.
+  if (typeof value !== 'string') return value === null || String(value) === text ? value : text
+  const isRelative = pathKeys.test(keys) ? !/^[/~]|:/.test(text) : mountKeys.test(keys) && text.startsWith('.')
+  const [dir, base] = [lines.dirOf(line), lines.dirOf(1)]
+  const moved = isRelative && dir !== base ? text.replace(/^[^:]*/, (path) => `./${relative(base, resolve(dir, path))}`) : text
+  return moved.replaceAll('$', () => '$$')
+}
