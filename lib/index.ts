@@ -4,6 +4,8 @@
  * This file and the subpaths in package.json are the whole public API. Importing has no side effects.
  * @module
  */
+
+export type { ClusterEvent, EventOptions } from './api/event-types.js'
 export type {
   BackupOptions,
   Call,
@@ -23,7 +25,6 @@ export type {
   Goal,
   KeyObject,
   Kind,
-  KV,
   List,
   LogLine,
   Meta,
@@ -50,6 +51,8 @@ export type {
   Why,
 } from './api/index.js'
 export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs } from './api/job-types.js'
+export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './api/kv-types.js'
+export type { SubscribeOptions, Subscription, Topics } from './api/topics/types.js'
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export {
   type Assigned,

@@ -58,6 +58,6 @@ export function withoutRequestId(o: Call | undefined): Call {
   return { ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }
 }
 
-function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+export function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, ...(got !== undefined && { got }) })
 }

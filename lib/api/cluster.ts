@@ -9,10 +9,13 @@ import { backup } from './backup.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
+import { events } from './events.js'
 import { follow } from './follow.js'
 import { jobsOver } from './jobs.js'
+import { kvOver, type ProcessLease } from './kv.js'
 import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
+import { topicsOver } from './topics/topics.js'
 import type {
   Call,
   Cluster,
@@ -30,7 +33,7 @@ import type {
 const updateTriesMax = 10
 
 /** Builds the public `Cluster` object on top of a `ControlCaller`. */
-export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
+export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: ProcessLease): Cluster {
   // Parameters are validated here too, because a manager's local calls skip the validation on links. The function is async so
   // that invalid input rejects instead of throwing.
   const call = async <V extends Verb>(
@@ -73,6 +76,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
   }
   const services: Services = {
     create: (spec, o) => changed(o, () => call('services.create', { spec }, o, waiting)),
+    ensure: (spec, o) => changed(o, () => call('services.ensure', { spec }, o, waiting)),
     get: (ref, o) => call('services.get', { ref }, o),
     list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
     async remove(ref, o) {
@@ -107,15 +111,6 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
     },
     logs: (ref, o) => logs('services.logs', { service: ref }, o),
     endpoints: (ref, o) => call('services.endpoints', { ref }, o),
-  }
-  async function* keys(prefix: string, o: Call | undefined): ReturnType<Cluster['kv']['list']> & AsyncGenerator {
-    let after: string | undefined
-    for (;;) {
-      const { items, more } = await call('kv.list', { prefix, ...(after !== undefined && { after }) }, o)
-      yield* items
-      after = items.at(-1)?.key
-      if (!more) return
-    }
   }
   return {
     services,
@@ -181,16 +176,9 @@ export function clusterOver(caller: ControlCaller, clock: Clock): Cluster {
       list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
       remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
     },
-    kv: {
-      get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, o, { own: ['stale'] })) ?? undefined,
-      put: async (key, value, o) =>
-        await call('kv.put', { key, value: toBytes(value), ...conditionOf(o) }, o, { own: ['ifVersion'] }),
-      delete: async (key, o) => void (await call('kv.delete', { key, ...conditionOf(o) }, o, { own: ['ifVersion'] })),
-      list(prefix, o) {
-        headOf('kv.list', o)
-        return keys(prefix, o)
-      },
-    },
+    kv: kvOver(caller, clock, processLease),
+    ...topicsOver(caller, clock),
+    events: (o) => events(caller, clock, o),
     watch(o: WatchOptions = {}) {
       refuseUnknown('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
       const { kinds, since, signal } = o
@@ -232,10 +220,6 @@ function newPayload(kind: PayloadKind, spec: PayloadSpec): ControlVerbs['secrets
 function filterOf<T extends object>(call: string, filter: T): T {
   refuseUnknown(call, filter, ['name', 'labels'])
   return filter
-}
-
-function conditionOf<T>(o: { readonly ifVersion?: T } | undefined): { readonly ifVersion?: T } {
-  return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
 }
 
 async function idIfAny(found: Promise<Service>): Promise<string | undefined> {

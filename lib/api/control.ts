@@ -10,6 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
+import { keySchema as key, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
   CertificateAuthority,
@@ -32,7 +33,7 @@ import type {
 } from './types.js'
 
 /** verb → [parameters, result]. */
-export interface ControlVerbs {
+export interface ControlVerbs extends StateVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
   /** Returns the new join string. Existing members are not affected. */
@@ -105,7 +106,7 @@ interface NewPayload {
 
 /** Verbs that answer with a stream: verb → [parameters, item]. */
 export interface ControlStreams {
-  watch: [{ readonly kinds?: readonly Kind[]; readonly since?: Version }, Change]
+  watch: [{ readonly kinds?: readonly Kind[]; readonly prefix?: string; readonly since?: Version }, Change]
   logs: [LogRequest, LogLine]
   'tasks.exec': [{ readonly ref: string; readonly request: TaskRequest }, TaskAnswer]
   'tasks.stats': [{ readonly ref: string }, TaskAnswer]
@@ -134,10 +135,14 @@ export interface CallHead {
   readonly signal?: AbortSignal
   /** The node on whose behalf the call is made. Always set for a worker's key. A node has less authority than an operator. */
   readonly by?: string
+  /** See `StoreCommand.who`. */
+  readonly who?: string | undefined
 }
 
 /** Delivers verbs to a manager, either over a link or within the process. */
 export interface ControlCaller {
+  /** Aborts when the peer or client that makes the calls stops. */
+  readonly stopping?: AbortSignal
   call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]>
   stream<V extends StreamVerb>(
     verb: V,
@@ -165,6 +170,8 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'configs.list',
   'networks.get',
   'networks.list',
+  'events.list',
+  'kv.read',
   'kv.get',
   'kv.list',
 ])
@@ -173,9 +180,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
  * Reads that a manager without quorum answers from its own tables, marked stale. Key reads are excluded because programs base
  * decisions on their values.
  */
-export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
-  [...readVerbs].filter((verb) => verb !== 'kv.get' && verb !== 'kv.list'),
-)
+export const maybeStaleVerbs: ReadonlySet<Verb> = new Set([...readVerbs].filter((verb) => !verb.startsWith('kv.')))
 
 /** The error for a write that may or may not have been applied. */
 export function unknownOutcome(
@@ -206,11 +211,6 @@ const bytesOf = (length: number) =>
   )
 const filter = v.strictObject({ name: v.optional(v.string()), labels: v.optional(labels) })
 const labelChanges = mapOf(v.string(), v.nullable(v.string()))
-/** A lone surrogate has no UTF-8 encoding, so two different keys could collide. */
-const key = v.pipe(
-  v.string(),
-  v.check((text) => !/\p{Surrogate}/u.test(text), 'expected whole characters; it was cut through one'),
-)
 const newPayload = v.strictObject({ name: v.string(), data: bytes, labels })
 
 const verbSchemas = {
@@ -251,6 +251,8 @@ const verbSchemas = {
   'networks.get': byRef,
   'networks.list': v.strictObject({ filter }),
   'networks.remove': byRef,
+  ...stateSchemas,
+  'services.ensure': v.strictObject({ spec, isRestricted: v.optional(v.boolean()) }),
   'kv.get': v.strictObject({ key, stale: v.boolean() }),
   'kv.put': v.strictObject({ key, value: bytes, ifVersion: v.optional(v.union([count, v.literal('absent')])) }),
   'kv.delete': v.strictObject({ key, ifVersion: v.optional(count) }),
@@ -260,6 +262,7 @@ const verbSchemas = {
 const streamSchemas = {
   watch: v.strictObject({
     kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
+    prefix: v.optional(key),
     // The version is fractional for a change that is not the last of its command.
     since: v.optional(v.pipe(v.number(), v.finite(), v.minValue(0))),
   }),

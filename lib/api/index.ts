@@ -24,7 +24,6 @@ export type {
   Goal,
   KeyObject,
   Kind,
-  KV,
   List,
   LogLine,
   Meta,

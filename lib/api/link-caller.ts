@@ -58,6 +58,10 @@ export class LinkCaller implements ControlCaller {
     this.#world = world
   }
 
+  get stopping(): AbortSignal {
+    return this.#world.stopping
+  }
+
   async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     const { clock, random, stopping, choice } = this.#world
     const beginMs = clock.now()

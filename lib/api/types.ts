@@ -11,6 +11,9 @@ import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { JobStatus, Jobs } from './job-types.js'
+import type { ClusterEvent, EventOptions } from './event-types.js'
+import type { KV } from './kv-types.js'
+import type { Topics } from './topics/types.js'
 
 /** Raft index of the last change; opaque, comparable. */
 export type Version = number
@@ -306,6 +309,12 @@ export interface Filter {
 
 export interface Services {
   create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /**
+   * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
+   * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
+   * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change
+   */
+  ensure(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Service>
   list(filter?: Filter, o?: Call): Promise<List<Service>>
@@ -443,6 +452,8 @@ export interface Endpoint {
   readonly state: 'ready' | 'draining'
   /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */
   readonly eligible: boolean
+  /** The addresses given to `peer.announce`. Such an endpoint has no task: `task` is `name@node`, and `slot` is 0. */
+  readonly announced?: Readonly<Record<string, string>>
 }
 
 /** An endpoint as last delivered and as it is now. Intermediate changes are merged. */
@@ -529,23 +540,6 @@ export interface Nodes {
   remove(ref: string, o?: Call & { readonly force?: boolean }): Promise<void>
 }
 
-export interface KV {
-  /** With `stale`, returns the contacted manager's local value, however old. @throws ERR_SKEIN_NO_QUORUM unless `stale` is set */
-  get(
-    key: string,
-    o?: Call & { readonly stale?: boolean },
-  ): Promise<{ readonly value: Uint8Array; readonly version: Version } | undefined>
-  /** @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold */
-  put(key: string, value: Uint8Array | string, o?: Call & { readonly ifVersion?: Version | 'absent' }): Promise<Version>
-  /** @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists */
-  delete(key: string, o?: Call & { readonly ifVersion?: Version }): Promise<void>
-  /**
-   * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
-   * new as the call. `deadlineMs` applies to each read.
-   */
-  list(prefix: string, o?: Call): AsyncIterable<{ readonly key: string; readonly value: Uint8Array; readonly version: Version }>
-}
-
 export interface Tokens {
   /** Replaces this role's join token and returns the new join string. Existing members are not affected. */
   rotate(role: NodeRole, o?: Call): Promise<string>
@@ -569,7 +563,7 @@ export interface BackupOptions {
 }
 
 /** The cluster, from any peer or client; followers forward to the leader. */
-export interface Cluster {
+export interface Cluster extends Topics {
   readonly services: Services
   readonly tasks: Tasks
   readonly jobs: Jobs
@@ -589,6 +583,8 @@ export interface Cluster {
    * @throws ERR_SKEIN_ABORTED
    */
   follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
+  /** Yields what has happened in the cluster, oldest first. A bounded number of events is kept. */
+  events(o?: EventOptions): AsyncIterable<ClusterEvent>
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next machine. */

@@ -49,12 +49,15 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
         yield { ...row, record: { ...row.record, sealed: openSecret(row.record) } }
         break
       case 'kv':
+        if (row.record.lease === undefined) yield row
+        break
       case 'config':
       case 'volume':
       case 'network':
         yield row
         break
       case 'counters':
+      case 'event':
       case 'task':
       case 'request':
         break

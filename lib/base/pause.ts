@@ -16,3 +16,15 @@ export function pause(clock: Pick<Clock, 'after'>, ms: number, signal?: AbortSig
     signal?.addEventListener('abort', end, { once: true })
   })
 }
+
+/** Resolves with whether `work` has settled within `ms`. Never rejects. */
+export function settlesWithin(work: Promise<unknown>, clock: Clock, ms: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const cancel = clock.after(ms, () => resolve(false))
+    const settled = (): void => {
+      cancel()
+      resolve(true)
+    }
+    work.then(settled, settled)
+  })
+}

@@ -4,6 +4,7 @@ import { addBackupCommands } from './commands/backup.js'
 import { addClusterCommands } from './commands/cluster.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
+import { addEventsCommand } from './commands/events.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLevelCommands } from './commands/level.js'
 import { addNetworkCommands } from './commands/network.js'
@@ -41,6 +42,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addServiceCommands(program, act, world)
   addStackCommands(program, act)
   addTaskCommands(program, act)
+  addEventsCommand(program, act)
   addKvCommands(program, act)
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)

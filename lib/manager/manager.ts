@@ -16,6 +16,8 @@ import type { Store } from '../store/index.js'
 import { ControlServer } from './control/control-server.js'
 import type { ControlWorld } from './control/world.js'
 import { EphemeralKeeper } from './duties/ephemeral-keeper.js'
+import { EventRecorder } from './duties/event-recorder.js'
+import { KeyExpiry } from './duties/key-expiry.js'
 import { KeyringKeeper } from './duties/keyring-keeper.js'
 import { type Duty, Leadership } from './duties/leadership.js'
 import { LevelKeeper } from './duties/level-keeper.js'
@@ -436,6 +438,8 @@ export class Manager {
       { name: 'dispatcher', start: () => this.#startDispatcher(dispatcher), stop: () => dispatcher.stop() },
       { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
       roles,
+      new KeyExpiry({ store: this.store, clock, logger }),
+      new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger }),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),

@@ -1,8 +1,10 @@
 import type { Access, NodeCertificate } from './access.js'
 import type { ClusterSettings } from './cluster.js'
+import type { EventFacts } from './event.js'
+import type { KvOp } from './kv.js'
 import type { EngineNetwork } from './network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from './node.js'
-import type { ServiceSpec } from './service.js'
+import type { Ensured, ServiceSpec } from './service.js'
 import type { DesiredState, TaskState } from './task.js'
 
 /**
@@ -20,6 +22,8 @@ export interface StoreCommand {
    * The requester: 'client', 'leader', or the id of a node acting for itself. A node cannot undo an operator's pause or drain.
    */
   readonly by: string
+  /** The requester as events name it: a node id, or a client's role and host. Needs level 3. */
+  readonly who?: string
   readonly ops: readonly Op[]
 }
 
@@ -170,6 +174,10 @@ export type Op =
     }
   /** Refused while a service's spec uses the network. */
   | { readonly op: 'network.remove'; readonly id: string }
+  /** Adds to what `services.ensure` remembers of a service. */
+  | { readonly op: 'service.ensured'; readonly name: string; readonly ensured: Ensured }
+  | { readonly op: 'events.add'; readonly events: readonly EventFacts[] }
+  | KvOp
   | { readonly op: 'kv.put'; readonly key: string; readonly value: Uint8Array; readonly ifVersion?: number | 'absent' }
   | { readonly op: 'kv.delete'; readonly key: string }
 
@@ -182,5 +190,5 @@ export interface TaskObservation {
 
 /** The result of applying a command. Every replica computes the same result. */
 export type Outcome =
-  | { readonly ok: true; readonly version: number }
+  | { readonly ok: true; readonly version: number; readonly result?: number }
   | { readonly ok: false; readonly code: string; readonly message: string; readonly detail: unknown }

@@ -71,6 +71,12 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 
 /** The level that each operation needs. All releases support the operations not listed here. */
 const levelNeeded: { readonly [Name in Op['op']]?: number } = {
+  'kv.check': 3,
+  'kv.lifetime': 3,
+  'kv.increment': 3,
+  'kv.expire': 3,
+  'events.add': 3,
+  'service.ensured': 3,
   'service.restart': 2,
   'service.write': 2,
   'job.start': 3,

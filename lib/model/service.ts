@@ -159,8 +159,23 @@ export interface Service {
   readonly version: number
   /** Set by `service.restart` of all tasks. Tasks of earlier spec versions are replaced even if their template is unchanged. */
   readonly restartedVersion?: number | undefined
+  readonly ensured?: Ensured | undefined
   /** The wall clock time at which the schedule last started a run. */
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
+}
+
+/** What `services.ensure` remembers. See `model/ensure`. */
+export interface Ensured {
+  /** Oldest first. */
+  readonly digests: readonly string[]
+  /** The count in the last ensured spec. A service with another count has been scaled. */
+  readonly replicas: number
+}
+
+/** Undefined for global services and jobs. */
+export function givenReplicas({ mode }: ServiceSpec): number | undefined {
+  if (mode === undefined) return 1
+  return typeof mode === 'object' && 'replicas' in mode ? mode.replicas : undefined
 }

@@ -6,11 +6,13 @@ import type { PeerEvents } from './types.js'
 
 export class AppEvents extends EventEmitter<PeerEvents> {
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
-  tell(event: keyof PeerEvents, news: PeerEvents[typeof event][0]): void {
-    try {
-      this.emit(event, news)
-    } catch (error) {
-      warn(`a listener for '${event}' threw: ${messageOf(error)}`, error)
+  tell<E extends keyof PeerEvents>(event: E, news: PeerEvents[E][0]): void {
+    for (const listener of this.listeners(event as keyof PeerEvents)) {
+      try {
+        Reflect.apply(listener, this, [news])
+      } catch (error) {
+        warn(`a listener for '${event}' threw: ${messageOf(error)}`, error)
+      }
     }
   }
 }

@@ -13,6 +13,7 @@ const againMs = 50
 
 /** This peer as a manager. */
 export interface OwnManager {
+  readonly node?: string
   readonly control: ControlCaller
   /** This manager has had no leader for a while, but reaches managers that may know one. */
   readonly isCutOff: boolean
@@ -49,13 +50,17 @@ export class OwnCaller implements ControlCaller {
     this.#looks = new Rounds(world.clock, lookEveryMs)
   }
 
+  get stopping(): AbortSignal {
+    return this.#world.stopping
+  }
+
   async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     const { manager, relay, clock, stopping } = this.#world
     const own = manager()
     if (own === undefined || (own.isCutOff && verb !== 'status')) return await relay.call(verb, params, head)
     const endMs = clock.now() + head.deadlineMs
     try {
-      return await own.control.call(verb, params, head)
+      return await own.control.call(verb, params, { ...head, who: own.node })
     } catch (error) {
       // The outcome is unknown: this peer stopped being a manager before the leader answered.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')

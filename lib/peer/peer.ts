@@ -25,6 +25,7 @@ import { OwnIdentity } from './directory/identity-file.js'
 import { forgetManagersData } from './directory/remove-manager-data.js'
 import { shared } from './directory/shared-storage.js'
 import { nextEpoch, readIdentity, type StateDir, type StoredIdentity } from './directory/state-dir.js'
+import { EventSources } from './event-sources.js'
 import { ComingIn } from './joining/enter-cluster.js'
 import { SeedKeeper } from './joining/rediscover-managers.js'
 import { applyRestartOptions } from './joining/restart-options.js'
@@ -134,6 +135,8 @@ class RunningPeer implements Peer {
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
   #usableSinceMs: number | undefined
+  #eventSources: EventSources | undefined
+  #hasEnded = false
   #undraining: Undraining | undefined
 
   constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
@@ -191,6 +194,7 @@ class RunningPeer implements Peer {
       },
       // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
       { name: 'keys', start: () => this.#keyWork?.startControlFile(), stop: () => this.#keyWork?.stop() },
+      { name: 'app events', start: () => this.#startEventSources(), stop: () => this.#eventSources?.stop() },
       { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
       { name: 'restart options', start: () => this.#applyRestartOptions() },
     ]
@@ -222,6 +226,15 @@ class RunningPeer implements Peer {
   }
   get kv() {
     return this.#api.kv
+  }
+  get broadcast() {
+    return this.#api.broadcast
+  }
+  get subscribe() {
+    return this.#api.subscribe
+  }
+  get events() {
+    return this.#api.events
   }
   get watch() {
     return this.#api.watch
@@ -264,13 +277,31 @@ class RunningPeer implements Peer {
     return this.#ended.promise
   }
 
+  ready(): boolean {
+    return (
+      this.#stopped === undefined &&
+      this.#agent?.session !== undefined &&
+      (this.#usableManager === undefined || this.#usableManager.isCutOff || this.#usableManager.leaderNode() !== undefined)
+    )
+  }
+
+  live(): boolean {
+    return !this.#hasEnded && this.failure === undefined
+  }
+
+  announce(name: string, addresses: Readonly<Record<string, string>>): Disposable {
+    return this.#theGossip().endpoints.announcements.announce(name, addresses)
+  }
+
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     this.#events.on(event, listener as never)
+    this.#eventSources?.listenersChanged()
     return this
   }
 
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
     this.#events.off(event, listener as never)
+    this.#eventSources?.listenersChanged()
     return this
   }
 
@@ -462,6 +493,7 @@ class RunningPeer implements Peer {
       managerLink: (deadlineMs) => this.#choice.link(deadlineMs, undefined),
       removed: (nodes) => {
         for (const each of [this.#membership, this.#gossip?.networks, this.#ingress]) each?.remove(nodes)
+        for (const each of [this.#gossip?.endpoints.announcements, this.#eventSources]) each?.remove(nodes)
       },
       renewed: async (keys, answer) => await this.#roles?.renewed(keys, answer),
     })
@@ -505,6 +537,13 @@ class RunningPeer implements Peer {
     membership.start()
     membership.remove([...own.removed])
     this.#theGossip().networks.followMembers(membership)
+    this.#theGossip().endpoints.announcements.follow(node, membership, this.#stopping.signal)
+  }
+
+  #startEventSources(): void {
+    const [events, clock, members] = [this.#events, this.#clock, started(this.#membership, 'membership')]
+    this.#eventSources = new EventSources({ events, clock, members, role: () => this.role, clusterStatus: this.clusterStatus })
+    this.#eventSources.start()
   }
 
   async #startRoles(): Promise<void> {
@@ -558,6 +597,7 @@ class RunningPeer implements Peer {
   #settle(): void {
     this.#theGossip().become(this.#known().role)
     this.#keyWork?.renewControlFile()
+    this.#eventSources?.roleMayHaveChanged()
   }
 
   #startIngress(): void {
@@ -606,6 +646,7 @@ class RunningPeer implements Peer {
       onManagers: (managers) => {
         this.#identity.heardManagers(managers)
         finder.heardManagers()
+        void this.#eventSources?.sessionChanged()
         registered.resolve()
       },
     })
@@ -673,6 +714,7 @@ class RunningPeer implements Peer {
     if (this.#onAbort !== undefined) this.#o.signal?.removeEventListener('abort', this.#onAbort)
     await this.#parts.stop()
     unfollow?.()
+    this.#hasEnded = true
     this.#ended.resolve(failure)
   }
 

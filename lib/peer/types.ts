@@ -8,11 +8,17 @@ import type { StopOptions } from './stopping/stop-options.js'
 
 export interface PeerEvents {
   /**
-   * Emitted on managers when the leader changes or is lost; never on workers. If this peer is elected, the event waits until its
+   * A new leader is known, or a manager has lost the leader. If this peer is elected, the event waits until its
    * leader duties run. So `leading` is true in the listener, and false again at the next event. An exception in a listener
    * becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
+  /** This peer was promoted or demoted. */
+  role: [{ readonly role: NodeRole; readonly was: NodeRole }]
+  /** The failure detector's view of another peer has changed. `left` is an orderly stop; `gone` is a failure or a removal. */
+  member: [{ readonly node: string; readonly state: 'alive' | 'suspect' | 'gone' | 'left' }]
+  /** This process did not run for at least `blockedMs` (from 200): its event loop was blocked, or it was paused. */
+  stall: [{ readonly blockedMs: number }]
 }
 
 /** Numbers, and tables of them; docs/metrics.md says what each means and in which unit. */
@@ -37,6 +43,17 @@ export interface Peer extends Cluster, AsyncDisposable {
   stop(o?: StopOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */
   status(): Status
+  /** For a readiness route: true while this peer is in contact with a leader and is not stopping. Makes no network call. */
+  ready(): boolean
+  /** For a liveness route: true until the peer has stopped or failed. A lost quorum leaves it true, as a restart would not help. */
+  live(): boolean
+  /**
+   * Lists this app's own server in the `endpoints` of every peer, until the result is disposed or the process ends. A second call
+   * with the same name replaces the first.
+   * @param addresses `host:port` by any label, such as `{ http: '10.0.0.5:8080' }`
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (over 512 bytes for all names of this peer), ERR_SKEIN_STOPPED
+   */
+  announce(name: string, addresses: Readonly<Record<string, string>>): Disposable
   /** Counts and summaries of this process since it started. */
   metrics(): Metrics
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this

@@ -40,9 +40,17 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.tasks.why': everybody,
   'control.watch': everybody,
   'control.logs': everybody,
+  // These two do less for a worker's key: see `restrictableVerbs`.
+  'control.events.list': everybody,
+  'control.services.ensure': everybody,
 
   // Coordinating.
   'control.kv.get': everybody,
+  'control.kv.read': everybody,
+  'control.kv.transaction': everybody,
+  'control.kv.increment': everybody,
+  'control.topics.send': everybody,
+  'control.topics.poll': everybody,
   'control.kv.list': everybody,
   'control.kv.put': everybody,
   'control.kv.delete': everybody,

@@ -2,6 +2,7 @@
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import type { Draft } from './draft.js'
+import type { KeyValue } from './view.js'
 
 /** Longest key, in bytes of UTF-8. */
 export const keyBytesMax = 512
@@ -17,23 +18,76 @@ export function putKey(draft: Draft, { key, value, ifVersion }: OpOf<'kv.put'>):
   refuseOver('value', value.byteLength, valueBytesMax)
   if (key === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'key: expected at least one character, got ""', { option: 'key', got: key })
-  const version = draft.tables.key(key)?.version
-  if (ifVersion !== undefined && ifVersion !== (version ?? 'absent')) {
-    const words = `key ${key}: expected ${describeVersion(ifVersion)}, but it is ${describeVersion(version ?? 'absent')}; read it again`
-    const expected = ifVersion === 'absent' ? 0 : ifVersion
-    throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
-      expected,
-      current: version === undefined ? undefined : { id: key, version },
-    })
-  }
-  const grownBytes = value.byteLength - (draft.tables.key(key)?.value.byteLength ?? -Buffer.byteLength(key))
+  const was = draft.tables.key(key)
+  if (ifVersion !== undefined) checkVersion(key, was?.version, ifVersion)
+  const grownBytes = value.byteLength - (was?.value.byteLength ?? -Buffer.byteLength(key))
   if (grownBytes > 0) refuseOver('all keys together', draft.tables.keysBytes + grownBytes, allKeysBytesMax)
   draft.write({ kind: 'kv', key, record: { key, value, version: draft.version } })
+}
+
+export function checkKey({ tables }: Draft, { key, version, value }: OpOf<'kv.check'>): void {
+  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+  const found = tables.key(key)
+  if (version !== undefined) checkVersion(key, found?.version, version)
+  if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
+  throw conflict(key, found?.version, 0, `expected a certain value, but it ${found === undefined ? 'is absent' : 'has another'}`)
+}
+
+export function limitKey(draft: Draft, { key, ttlMs, lease }: OpOf<'kv.lifetime'>): void {
+  const was = draft.tables.key(key)
+  if (was === undefined) return
+  const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
+  draft.write({ kind: 'kv', key, record: { ...was, ...expiry, ...(lease !== undefined && { lease }) } })
+}
+
+export function incrementKey(draft: Draft, { key, by, ttlMs }: OpOf<'kv.increment'>): void {
+  const found = draft.tables.key(key)
+  // A count added to an expired key would be deleted with it a moment later.
+  const was = found !== undefined && isExpired(found, draft) ? undefined : found
+  const sum = (was === undefined ? 0 : counterOf(was)) + by
+  if (!Number.isSafeInteger(sum)) {
+    const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
+  }
+  const value = new TextEncoder().encode(String(sum))
+  putKey(draft, { op: 'kv.put', key, value })
+  if (was !== undefined) draft.write({ kind: 'kv', key, record: { ...was, value, version: draft.version } })
+  else if (ttlMs !== undefined) limitKey(draft, { op: 'kv.lifetime', key, ttlMs })
+  draft.result = sum
+}
+
+export function expireKeys(draft: Draft, { count }: OpOf<'kv.expire'>): void {
+  let left = count
+  for (const record of draft.tables.keyLifetimes.expiring()) {
+    if (left-- === 0 || !isExpired(record, draft)) return
+    draft.write({ kind: 'kv', key: record.key, record: undefined })
+  }
 }
 
 /** Deleting a missing key succeeds. */
 export function deleteKey(draft: Draft, { key }: OpOf<'kv.delete'>): void {
   if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
+}
+
+function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= atMs
+}
+
+/** NaN if the value is not a safe integer in decimal. */
+function counterOf({ value }: KeyValue): number {
+  const text = String.fromCharCode(...value.subarray(0, 20))
+  return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN
+}
+
+function checkVersion(key: string, version: number | undefined, expected: number | 'absent'): void {
+  if (expected === (version ?? 'absent')) return
+  const words = `expected ${describeVersion(expected)}, but it is ${describeVersion(version ?? 'absent')}`
+  throw conflict(key, version, expected === 'absent' ? 0 : expected, words)
+}
+
+function conflict(key: string, version: number | undefined, expected: number, words: string): SkeinError {
+  const current = version === undefined ? undefined : { id: key, version }
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', `key ${key}: ${words}; read it again`, { expected, current })
 }
 
 function describeVersion(version: number | 'absent'): string {

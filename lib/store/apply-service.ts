@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
+import { remembered } from '../model/ensure.js'
 import type { PayloadKind } from '../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
@@ -37,6 +38,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     updatedAtMs: draft.atMs,
     version: draft.version,
     restartedVersion: undefined,
+    ensured: undefined,
     scheduledAtMs: undefined,
     preDeployedVersion: undefined,
   }
@@ -99,6 +101,12 @@ export function restartService(draft: Draft, { id, tasks }: OpOf<'service.restar
   draft.write({ kind: 'service', key: id, record })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecIfUnused(draft, id, was.specVersion)
+}
+
+/** The service keeps its version, because its spec does not change. */
+export function noteEnsured(draft: Draft, { name, ensured }: OpOf<'service.ensured'>): void {
+  const was = serviceOf(draft, draft.tables.serviceByName(name)?.id ?? name)
+  draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
 }
 
 export function removeService(draft: Draft, { id }: OpOf<'service.remove'>): void {

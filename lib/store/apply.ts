@@ -8,7 +8,7 @@ import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
 import { markPreDeployed, startJob } from './apply-job.js'
-import { deleteKey, putKey } from './apply-kv.js'
+import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
   certifyNode,
@@ -23,11 +23,12 @@ import {
 import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
 import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
-import { createService, removeService, restartService, updateService, writeService } from './apply-service.js'
+import { createService, noteEnsured, removeService, restartService, updateService, writeService } from './apply-service.js'
 import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
 import { adoptVolume, forgetVolume } from './apply-volume.js'
 import type { Change } from './changes.js'
 import { Draft } from './draft.js'
+import { recordEvents } from './record-events.js'
 import { requestsKept, type Tables } from './tables.js'
 
 const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { op: Name }>) => void } = {
@@ -70,6 +71,12 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'config.remove': removeConfig,
   'network.create': createNetwork,
   'network.remove': removeNetwork,
+  'service.ensured': noteEnsured,
+  'events.add': () => undefined, // `recordEvents` adds them once the command has succeeded
+  'kv.check': checkKey,
+  'kv.lifetime': limitKey,
+  'kv.increment': incrementKey,
+  'kv.expire': expireKeys,
   'kv.put': putKey,
   'kv.delete': deleteKey,
 }
@@ -92,6 +99,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   const draft = new Draft(tables, index, command)
   const outcome = attempt(draft, command.ops)
   const changes = draft.changes()
+  if (outcome.ok) recordEvents(draft, command)
   remember(draft, command.requestId, outcome)
   return { outcome, changes }
 }
@@ -99,7 +107,8 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
 function attempt(draft: Draft, ops: readonly Op[]): Outcome {
   try {
     for (const op of ops) applyOp(draft, op)
-    return { ok: true, version: draft.version }
+    const { version, result } = draft
+    return result === undefined ? { ok: true, version } : { ok: true, version, result }
   } catch (error) {
     draft.undo()
     if (!(error instanceof SkeinError)) throw error

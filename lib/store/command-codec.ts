@@ -2,6 +2,7 @@
 import { SkeinError } from '../base/errors.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import type { Op, StoreCommand } from '../model/command.js'
+import { eventKinds } from '../model/event.js'
 import type { ClusterKey, Keyring } from '../model/keyring.js'
 import { nodeStates } from '../model/node.js'
 import type { ServiceSpec } from '../model/service.js'
@@ -159,6 +160,16 @@ const opReader = tagged('op', {
   'config.remove': object({ id: string }),
   'network.create': object({ id: string, name: string, labels: record(string), engine: optional(record(anything)) }),
   'network.remove': object({ id: string }),
+  'service.ensured': object({ name: string, ensured: object({ digests: array(string), replicas: natural }) }),
+  'events.add': object({
+    events: array(
+      object({ kind: oneOf(...eventKinds), action: string, name: string, detail: string, lines: optional(array(string)) }),
+    ),
+  }),
+  'kv.check': object({ key: string, version: optional(absentOrVersion), value: optional(bytes) }),
+  'kv.lifetime': object({ key: string, ttlMs: optional(natural), lease: optional(string) }),
+  'kv.increment': object({ key: string, by: integer, ttlMs: optional(natural) }),
+  'kv.expire': object({ count: natural }),
   'kv.put': object({ key: string, value: bytes, ifVersion: optional(absentOrVersion) }),
   'kv.delete': object({ key: string }),
 })
@@ -176,6 +187,7 @@ const commandReader = object({
   atMs: number,
   wallMs: optional(number),
   by: string,
+  who: optional(string),
   ops: array(opReader),
 }) as Reader<StoreCommand>
 

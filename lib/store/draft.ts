@@ -21,6 +21,8 @@ export class Draft {
   readonly wallMs: number
   /** See `StoreCommand.by`. */
   readonly by: string
+  /** A number for the caller. It is kept with the outcome, so a retry gets it too. */
+  result: number | undefined
   /** Previous values of the rows, in the order of their first write. */
   readonly #was: (Row | ForgottenSlots)[] = []
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
@@ -31,6 +33,11 @@ export class Draft {
     this.atMs = atMs
     this.wallMs = wallMs
     this.by = by
+  }
+
+  /** The written rows as they were before the command. */
+  get previous(): readonly (Row | ForgottenSlots)[] {
+    return this.#was
   }
 
   write(row: Row): void {

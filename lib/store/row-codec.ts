@@ -7,6 +7,7 @@ import type { Access, NodeCertificate, Root } from '../model/access.js'
 import type { Cluster, FormerNode } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import { eventKinds, type StoredEvent } from '../model/event.js'
 import type { RegistryLogin } from '../model/image.js'
 import type { ClusterKey, Keyring } from '../model/keyring.js'
 import type { Software } from '../model/level.js'
@@ -14,7 +15,7 @@ import { defaultNetwork, type Network, type NetworkRef } from '../model/network.
 import { type Node, type NodeDescription, nodeStates } from '../model/node.js'
 import type { PayloadRef } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
-import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
+import type { Ensured, ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
 import { type Task, taskStates } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import { anything, array, badMessage, boolean, bytes, integer, natural, number, oneOf, string } from '../wire/decode.js'
@@ -128,6 +129,7 @@ const serviceForm = fields<Service>(
     updatedAtMs: count,
     version: count,
     restartedVersion: maybe(count),
+    ensured: maybe(fields<Ensured>({ digests: texts, replicas: count })),
     scheduledAtMs: maybe(plain(number)),
     preDeployedVersion: maybe(count),
   },
@@ -201,7 +203,33 @@ const taskForm = fields<Task>(
   14,
 )
 
-const kvForm = fields<KeyValue>({ key: text, value: plain(bytes), version: count })
+/** Written out, because a snapshot may hold millions of keys. A key without a lifetime has only three fields. */
+const kvForm: Form<KeyValue> = {
+  pack: ({ key, value, version, expiresAtMs, lease }) =>
+    expiresAtMs === undefined && lease === undefined
+      ? [key, value, version]
+      : [key, value, version, expiresAtMs ?? null, lease ?? null],
+  unpack: (parts, path) => {
+    if (!Array.isArray(parts)) throw badMessage(path, 'an array of fields', parts)
+    const record = { key: string(parts[0], path), value: bytes(parts[1], path), version: natural(parts[2], path) }
+    if (parts.length === 3) return record
+    return {
+      ...record,
+      ...(parts[3] !== null && { expiresAtMs: natural(parts[3], path) }),
+      ...(parts[4] !== null && { lease: string(parts[4], path) }),
+    }
+  },
+}
+
+const eventForm = openFields<StoredEvent>({
+  id: count,
+  atMs: plain(number),
+  by: text,
+  kind: plain(oneOf(...eventKinds)),
+  action: text,
+  name: text,
+  detail: text,
+})
 
 const secretForm = fields<Secret>({
   id: text,
@@ -233,10 +261,14 @@ const networkForm = openFields<Network>({
 })
 
 const outcomeForm: Form<Outcome> = {
-  pack: (outcome) => (outcome.ok ? [outcome.version] : [outcome.code, outcome.message, outcome.detail ?? null]),
+  pack: (outcome) => {
+    if (!outcome.ok) return [outcome.code, outcome.message, outcome.detail ?? null]
+    return outcome.result === undefined ? [outcome.version] : [outcome.version, outcome.result]
+  },
   unpack: (value, path) => {
     const parts = array(anything)(value, path)
     if (parts.length === 1) return { ok: true, version: natural(parts[0], path) }
+    if (parts.length === 2) return { ok: true, version: natural(parts[0], path), result: integer(parts[1], path) }
     return { ok: false, code: string(parts[0], path), message: string(parts[1], path), detail: parts[2] }
   },
 }
@@ -252,6 +284,7 @@ const forms: { readonly [Kind in Row['kind']]: Form<NonNullable<Extract<Row, { k
   slot: count,
   task: taskForm,
   kv: kvForm,
+  event: eventForm,
   request: requestForm,
   registry: fields<RegistryLogin>({ id: text, username: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
   volume: fields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),

@@ -3,6 +3,7 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Outcome } from '../model/command.js'
 import type { Config } from '../model/config.js'
+import type { StoredEvent } from '../model/event.js'
 import type { RegistryLogin } from '../model/image.js'
 import type { Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
@@ -42,6 +43,8 @@ export type Row =
   | { readonly kind: 'request'; readonly key: number; readonly record: AnsweredRequest | undefined }
   | { readonly kind: 'registry'; readonly key: string; readonly record: RegistryLogin | undefined }
   | { readonly kind: 'volume'; readonly key: string; readonly record: VolumeBinding | undefined }
+  /** Key: the event's id. */
+  | { readonly kind: 'event'; readonly key: string; readonly record: StoredEvent | undefined }
   | { readonly kind: 'secret'; readonly key: string; readonly record: Secret | undefined }
   | { readonly kind: 'config'; readonly key: string; readonly record: Config | undefined }
   | { readonly kind: 'network'; readonly key: string; readonly record: Network | undefined }
@@ -65,6 +68,7 @@ export const rowKinds: readonly RowKind[] = [
   'network',
   'registry',
   'volume',
+  'event',
 ]
 
 export function specKey(service: string, specVersion: number): string {

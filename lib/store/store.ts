@@ -43,6 +43,8 @@ export interface SubmitOptions {
   readonly requestId?: string
   /** See `StoreCommand.by`. */
   readonly by: string
+  /** See `StoreCommand.who`. */
+  readonly who?: string | undefined
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
   readonly signal?: AbortSignal
@@ -187,7 +189,9 @@ export class Store implements AsyncDisposable {
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
     const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
-    const data = encodeCommand(command)
+    // Key writes make no events, so their entries need not grow.
+    const who = ops[0]?.op.startsWith('kv.') || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
+    const data = encodeCommand(who === undefined ? command : { ...command, who })
     if (this.#propose === undefined) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
     }

@@ -13,6 +13,8 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
+import { EventTable } from './event-table.js'
+import { KeyLifetimes } from './key-lifetimes.js'
 import { NamedTable } from './named-table.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, slotKey, specKey, splitKey } from './rows.js'
 import { SortedTable } from './sorted-table.js'
@@ -35,6 +37,8 @@ export class Tables implements View {
   readonly #tasks = new TaskIndex()
   readonly #kv = new SortedTable<KeyValue>()
   #keysBytes = 0
+  readonly keyLifetimes = new KeyLifetimes()
+  readonly events = new EventTable()
   readonly #registries = new SortedTable<RegistryLogin>()
   readonly #volumes = new SortedTable<VolumeBinding>()
   readonly #secrets = new NamedTable<Secret>(({ name }) => name)
@@ -215,6 +219,8 @@ export class Tables implements View {
         return { kind, key: key as number, record: this.#tasks.get(key as number) }
       case 'kv':
         return { kind, key: text, record: this.#kv.get(text) }
+      case 'event':
+        return { kind, key: text, record: this.events.get(text) }
       case 'request':
         return { kind, key: key as number, record: this.#requests.get(key as number) }
       case 'registry':
@@ -260,8 +266,10 @@ export class Tables implements View {
         this.#writeTask(row.key, row.record)
         break
       case 'kv':
-        this.#keysBytes += keyBytes(row.record) - keyBytes(this.#kv.get(row.key))
-        put(this.#kv, row.key, row.record)
+        this.#writeKey(row.key, row.record)
+        break
+      case 'event':
+        put(this.events, row.key, row.record)
         break
       case 'request':
         this.#writeRequest(row.key, row.record)
@@ -318,10 +326,18 @@ export class Tables implements View {
     for (const record of this.#networks.values()) if (record !== defaultNetwork) yield { kind: 'network', key: record.id, record }
     for (const record of this.#registries.values()) yield { kind: 'registry', key: record.id, record }
     for (const record of this.#volumes.values()) yield { kind: 'volume', key: record.name, record }
+    for (const record of this.events.values()) yield { kind: 'event', key: String(record.id), record }
   }
 
   #payloads(kind: PayloadKind): NamedTable<Secret> | NamedTable<Config> {
     return kind === 'secret' ? this.#secrets : this.#configs
+  }
+
+  #writeKey(key: string, record: KeyValue | undefined): void {
+    const was = this.#kv.get(key)
+    this.#keysBytes += keyBytes(record) - keyBytes(was)
+    this.keyLifetimes.replace(was, record)
+    put(this.#kv, key, record)
   }
 
   #writeTask(handle: number, task: Task | undefined): void {

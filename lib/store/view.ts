@@ -9,12 +9,17 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
+import type { EventTable } from './event-table.js'
 
 /** A replicated key with its value. */
 export interface KeyValue {
   readonly key: string
   readonly value: Uint8Array
   readonly version: number
+  /** In the leader's time. */
+  readonly expiresAtMs?: number
+  /** The key is deleted when this lease ends. */
+  readonly lease?: string
 }
 
 /**
@@ -69,5 +74,7 @@ export interface View {
   key(key: string): KeyValue | undefined
   /** The total size of all keys and values. */
   readonly keysBytes: number
+  readonly keyLifetimes: { expiring(): Iterable<KeyValue> }
+  readonly events: Pick<EventTable, 'newest' | 'values'>
   keys(prefix: string, after?: string): Iterable<KeyValue>
 }

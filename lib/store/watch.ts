@@ -10,6 +10,8 @@ export type { StoreChange } from './changes.js'
 export interface WatchOptions {
   /** The kinds of objects to watch. Default: all. */
   readonly kinds?: readonly ChangeKind[]
+  /** Leaves out the changes of keys that do not start with this text. */
+  readonly prefix?: string | undefined
   /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
   readonly signal?: AbortSignal
@@ -79,8 +81,8 @@ export class Watchers {
   }
 
   /** Ends when the signal fires or the store closes. May be iterated once. */
-  watch({ kinds, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
-    return this.#follow(new Watcher(kinds, since), since, signal)
+  watch({ kinds, prefix = '', since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
+    return this.#follow(new Watcher(kinds, prefix, since), since, signal)
   }
 
   close(): void {
@@ -116,6 +118,7 @@ export class Watchers {
 /** One reader's state: its queued changes, whether it has missed changes, and whether a mark is due. */
 class Watcher {
   readonly #kinds: ReadonlySet<ChangeKind> | undefined
+  readonly #prefix: string
   /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
   readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
@@ -124,7 +127,8 @@ class Watcher {
   #owed = true
   #waiting: Deferred<void> | undefined
 
-  constructor(kinds: readonly ChangeKind[] | undefined, since: number) {
+  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, since: number) {
+    this.#prefix = prefix
     this.#kinds = kinds && new Set(kinds)
     this.#since = since
   }
@@ -134,6 +138,7 @@ class Watcher {
     for (const change of changes) {
       if (this.#lost) return
       if (change.version <= this.#since || this.#kinds?.has(change.kind) === false) continue
+      if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) continue
       this.#queuedBytes += valueBytes(change)
       if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
     }

@@ -148,6 +148,10 @@ export function fakeState(): FakeState {
   }
 }
 
+function needsPeers(): never {
+  throw new Error('this call is tested against real peers')
+}
+
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState): Cluster {
   const heard = (verb: string, ...args: readonly unknown[]): void => {
@@ -174,6 +178,7 @@ export function fakeCluster(state: FakeState): Cluster {
       yield* state.backup
     },
     services: {
+      ensure: needsPeers,
       async create(spec) {
         heard('services.create', spec)
         return put(fakeService(spec.name, { spec, desired: spec.mode?.replicas ?? 1, running: 0 }))
@@ -395,11 +400,15 @@ export function fakeCluster(state: FakeState): Cluster {
       async delete(key) {
         heard('kv.delete', key)
       },
-      async *list(prefix) {
+      list: (prefix) => ({
+        version: Promise.resolve(7),
+        async *[Symbol.asyncIterator]() {
         heard('kv.list', prefix)
         for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
-      },
+      }}),
+      read: needsPeers, watch: needsPeers, transaction: needsPeers, increment: needsPeers,
     },
+    broadcast: needsPeers, subscribe: needsPeers, events: needsPeers,
     async *watch() {},
     async *follow(goals, o) {
       heard('follow', goals, o)

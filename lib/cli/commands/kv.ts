@@ -2,10 +2,11 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { count } from '../flags.js'
+import { timeout } from '../flags.js'
 import { printLongList } from '../long-list.js'
 import { bytesAsJson } from '../output.js'
-import type { Column } from '../print.js'
+import { type Column, printable } from '../print.js'
+import { printStream } from '../print-stream.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 
@@ -15,7 +16,15 @@ export function addKvCommands(program: Command, act: Act): void {
   add('get <key>', 'print the value, byte for byte').option('--stale', 'also from a manager without a quorum').action(act(get))
   add('put <key> <value>', 'set a value; - reads it from stdin')
     .option('--if-version <version>', 'only if the key is at this version; 0 or absent: only if there is none', versionOrAbsent)
+    .option('--ttl <duration>', 'delete the key after, as 30s', timeout)
     .action(act(put))
+  add('incr <key>', 'add to a counter and print the sum')
+    .option('--by <n>', 'what to add; may be negative (default 1)', integer)
+    .option('--ttl <duration>', 'if the key is new, delete it after, as 1m', timeout)
+    .action(act(increment))
+  add('watch [prefix]', 'print changes of keys until interrupted')
+    .option('--since <version>', 'begin after this version (default: now)', position)
+    .action(act(watch))
   add('ls [prefix]', 'list keys').action(act(list))
   add('rm <key...>', 'remove keys').action(act(remove))
 }
@@ -60,9 +69,23 @@ function isText(beginning: Uint8Array): boolean {
 
 function versionOrAbsent(text: string): number | 'absent' {
   if (text === 'absent') return text
-  const version = /^\d+$/.test(text) ? count(text) : undefined
+  const version = /^\d+$/.test(text) ? integer(text) : undefined
   if (version === undefined) throw new InvalidArgumentError('Expected a version number or absent.')
   return version === 0 ? 'absent' : version
+}
+
+function integer(text: string): number {
+  if (/^-?\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text)
+  throw new InvalidArgumentError('Expected a whole number.')
+}
+
+function position(text: string): number {
+  if (/^\d{1,15}(?:\.\d+)?$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Expected a version, as kv put or kv watch prints it.')
+}
+
+function ttlOf({ ttl }: { readonly ttl?: number }): { readonly ttlMs?: number } {
+  return ttl === undefined ? {} : { ttlMs: Math.ceil(ttl) }
 }
 
 async function get(session: Session, key: string, options: { readonly stale?: boolean }): Promise<ExitCode> {
@@ -78,14 +101,38 @@ async function put(
   session: Session,
   key: string,
   value: string,
-  options: { readonly ifVersion?: number | 'absent' },
+  options: { readonly ifVersion?: number | 'absent'; readonly ttl?: number },
 ): Promise<ExitCode> {
   const content = value === '-' ? await session.world.readStdin() : value
   const { kv } = await session.cluster()
   const condition = options.ifVersion === undefined ? {} : { ifVersion: options.ifVersion }
-  const version = await kv.put(key, content, { ...session.call, ...condition })
+  const version = await kv.put(key, content, { ...session.call, ...condition, ...ttlOf(options) })
   session.output.value({ key, version }, `${key} is at version ${version}`, String(version))
   return exitCodes.done
+}
+
+async function increment(
+  session: Session,
+  key: string,
+  options: { readonly by?: number; readonly ttl?: number },
+): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  const value = await kv.increment(key, options.by, { ...session.call, ...ttlOf(options) })
+  session.output.value({ key, value }, String(value), String(value))
+  return exitCodes.done
+}
+
+async function watch(session: Session, prefix: string | undefined, { since }: { readonly since?: number }): Promise<ExitCode> {
+  const { kv } = await session.cluster()
+  const { output, signal } = session
+  return await printStream(session, kv.watch(prefix ?? '', { signal, ...(since !== undefined && { since }) }), (change) => {
+    if ('key' in change) {
+      const value = change.type === 'set' ? ` ${valueText(change.value, undefined)}` : ''
+      output.value(change, printable(`${change.version} ${change.type} ${change.key}${value}`), printable(change.key))
+    } else if (output.options.format !== 'table') output.line(change, '')
+    else if (change.type === 'resync') output.say('(changes were missed; skein kv ls shows the present keys)')
+    else if (change.type === 'stale') output.say('(no contact with a leader; still waiting)')
+  })
 }
 
 async function list(session: Session, prefix = ''): Promise<ExitCode> {

@@ -72,7 +72,7 @@ function tailOf({ tail }: LogFlags): Pick<LogOptions, 'tail'> {
   return tail === undefined ? {} : { tail }
 }
 
-function sinceOf({ since: text }: LogFlags, { world }: Session): Pick<LogOptions, 'since'> {
+export function sinceOf({ since: text }: LogFlags, { world }: Session): Pick<LogOptions, 'since'> {
   if (text === undefined) return {}
   const since = instant(text, world.clock.wallMs())
   if (since !== undefined) return { since }

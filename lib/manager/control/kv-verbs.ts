@@ -1,5 +1,8 @@
 /** The verbs of the key-value store. */
+
+import { invalidOption } from '../../api/call-options.js'
 import type { Verb } from '../../api/control.js'
+import type { WireWrite } from '../../api/state-verbs.js'
 import type { Op } from '../../model/command.js'
 import type { Store } from '../../store/store.js'
 import { pageOf, presentKey } from './present.js'
@@ -10,6 +13,22 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
     'kv.get': async ({ key }) => {
       const found = store.view().key(key)
       return found === undefined ? null : presentKey(found)
+    },
+    'kv.read': async ({ key }) => {
+      const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key) ?? {}
+      return {
+        value,
+        version: store.view().version,
+        keyVersion,
+        ...(expiresAtMs !== undefined && { expiresAt: new Date(expiresAtMs) }),
+      }
+    },
+    'kv.transaction': async ({ checks, writes }, head) =>
+      await submit([...checks.map((check): Op => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], head),
+    'kv.increment': async (params, head) => {
+      const { result } = await store.submit([{ op: 'kv.increment', ...params }], { ...head, by: head.by ?? 'client' })
+      if (result !== undefined) return result
+      throw invalidOption('requestId', 'kv.increment: this requestId belongs to a different call; use a new id', head.requestId)
     },
     'kv.put': async ({ key, value, ifVersion }, head) =>
       await submit([{ op: 'kv.put', key, value, ...(ifVersion !== undefined && { ifVersion }) }], head),
@@ -24,4 +43,10 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
+}
+
+function opsOf({ key, value, ...lifetime }: WireWrite): readonly Op[] {
+  if (value === undefined) return [{ op: 'kv.delete', key }]
+  const put: Op = { op: 'kv.put', key, value }
+  return lifetime.ttlMs === undefined && lifetime.lease === undefined ? [put] : [put, { op: 'kv.lifetime', key, ...lifetime }]
 }

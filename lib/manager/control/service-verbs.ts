@@ -22,7 +22,7 @@ export interface ServiceVerbsWorld extends Writer {
   endpoints(service: string): readonly Endpoint[]
 }
 
-type ServiceVerb = Extract<keyof ControlVerbs, `services.${string}`>
+type ServiceVerb = Exclude<Extract<keyof ControlVerbs, `services.${string}`>, 'services.ensure'>
 
 export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
@@ -72,7 +72,12 @@ export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWor
           head,
         )
       }),
-    'services.endpoints': async ({ ref }) => list(endpoints(resolveService(view(), ref).id)),
+    'services.endpoints': async ({ ref }) => {
+      // Any peer may announce any name, so a service of that name comes first.
+      const announced =
+        (view().serviceByName(ref) ?? view().service(ref)) === undefined ? endpoints(ref).filter((each) => each.announced) : []
+      return list(announced.length > 0 ? announced : endpoints(resolveService(view(), ref).id).filter((each) => !each.announced))
+    },
   }
 }
 
@@ -95,7 +100,7 @@ async function changeSpec(
   store: Store,
   id: string,
   change: (spec: ServiceSpec) => ServiceSpec,
-  { requestId, deadlineMs, signal }: CallHead,
+  { requestId, deadlineMs, signal, who }: CallHead,
 ): Promise<void> {
   await transact(
     store,
@@ -104,7 +109,7 @@ async function changeSpec(
       add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
       for (const op of newTry(view, id)) add(op)
     },
-    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', retriesMax: 10 },
+    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', who, retriesMax: 10 },
   )
 }
 

@@ -1,19 +1,23 @@
 /** The handler of every control verb, collected from one file per noun. */
 import type { Verb } from '../../api/control.js'
 import { clusterVerbs } from './cluster-verbs.js'
+import { ensureVerb } from './ensure-verb.js'
+import { eventVerbs } from './event-verbs.js'
 import { kvVerbs } from './kv-verbs.js'
 import { networkVerbs } from './network-verbs.js'
 import { nodeVerbs } from './node-verbs.js'
 import { payloadVerbs } from './payload-verbs.js'
 import { serviceVerbs } from './service-verbs.js'
 import { taskVerbs } from './task-verbs.js'
+import { topicVerbs } from './topic-verbs.js'
 import type { ControlWorld } from './world.js'
-import { type Handlers, writerOf } from './writer.js'
+import { type Handlers, type Writer, writerOf } from './writer.js'
 
 export function verbTable(world: ControlWorld): Handlers<Verb> {
   const { store } = world
   const view = () => store.view()
   const { submit, once } = writerOf(store)
+  const servicesOver = (submit: Writer['submit']) => serviceVerbs({ store, submit, once, endpoints: (id) => world.endpoints(id) })
   return {
     ...clusterVerbs(world, { submit, once }),
     ...nodeVerbs({
@@ -26,7 +30,10 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
       submit,
       once,
     }),
-    ...serviceVerbs({ store, submit, once, endpoints: (id) => world.endpoints(id) }),
+    ...servicesOver(submit),
+    ...ensureVerb(world, submit, servicesOver),
+    ...topicVerbs(world),
+    ...eventVerbs(view),
     ...taskVerbs(view, world),
     ...payloadVerbs({
       open: (secret) => world.openSecret(secret),

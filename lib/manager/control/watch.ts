@@ -15,11 +15,11 @@ import type { ControlWorld } from './world.js'
 
 export async function* watch(
   world: ControlWorld,
-  { kinds, since }: ControlStreams['watch'][0],
+  { kinds, prefix, since }: ControlStreams['watch'][0],
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Change> {
   const wanted: readonly Kind[] = kinds ?? ['service', 'task', 'node', 'network', 'kv']
-  const changes = world.store.watch({ kinds: wanted, ...(since !== undefined && { since }), ...(signal && { signal }) })
+  const changes = world.store.watch({ kinds: wanted, prefix, ...(since !== undefined && { since }), ...(signal && { signal }) })
   let isBegun = false
   for await (const change of changes) {
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.

@@ -21,6 +21,7 @@ export function writerOf(store: Store): Writer {
       const outcome = await store.submit(ops, {
         requestId: head.requestId,
         by: head.by ?? 'client',
+        who: head.who,
         deadlineMs: head.deadlineMs,
         ...(head.signal && { signal: head.signal }),
       })

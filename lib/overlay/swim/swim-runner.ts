@@ -189,6 +189,11 @@ export class SwimRunner implements Membership, AsyncDisposable {
     this.#run((nowMs) => this.core.update(nowMs, { address }))
   }
 
+  /** Publishes new metadata for this member, at most `metaBytesMax` bytes. */
+  setMeta(meta: Uint8Array): void {
+    this.#run((nowMs) => this.core.update(nowMs, { meta }))
+  }
+
   /** Sets the nodes removed from the cluster. Packets from them and records about them are ignored. */
   remove(nodes: readonly string[]): void {
     this.#run((nowMs) => this.core.remove(nowMs, nodes as readonly NodeId[]))

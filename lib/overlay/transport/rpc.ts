@@ -27,6 +27,8 @@ export interface CallOptions {
 export interface RpcLink {
   /** The other end. */
   readonly identity: Identity
+  /** The other end's address. */
+  readonly remote: string
   /** See `Connection.binding`. */
   readonly binding: Uint8Array
   /** The wire version both ends agreed on. */

@@ -3,6 +3,7 @@ import type { Endpoint, EndpointChange, EndpointFilter, Endpoints } from '../../
 import { deferred } from '../../base/deferred.js'
 import type { RouteTable } from '../../discovery/index.js'
 import { parseTaskId } from '../../model/task.js'
+import { Announcements } from './announcements.js'
 import type { HeldRow, NetworkGossip, RowRef } from './network-gossip.js'
 
 /** Changed tasks tracked for a slow watcher. Beyond this number the watcher compares all endpoints. */
@@ -13,6 +14,7 @@ type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
 export class PeerEndpoints implements Endpoints {
   /** The source of `Endpoint.published`. */
   routes: RouteTable | undefined
+  readonly announcements = new Announcements()
   readonly #networks: Networks
   readonly #stopping = new AbortController()
 
@@ -26,7 +28,7 @@ export class PeerEndpoints implements Endpoints {
   }
 
   list(filter: EndpointFilter = {}): readonly Endpoint[] {
-    return this.#endpointsOf(this.#networks.rows(), filter)
+    return [...this.#endpointsOf(this.#networks.rows(), filter), ...this.announcements.list(filter)].sort(byServiceAndSlot)
   }
 
   #endpointsOf(rows: Iterable<HeldRow>, filter: EndpointFilter): readonly Endpoint[] {
@@ -57,6 +59,10 @@ export class PeerEndpoints implements Endpoints {
       else if (changed !== 'all') changed.set(keyOf(row.owner, row.task), row)
       wake()
     })
+    const unannounce = this.announcements.observe(() => {
+      changed = 'all'
+      wake()
+    })
     over.addEventListener('abort', wake, { once: true })
     try {
       while (!over.aborted) {
@@ -69,6 +75,7 @@ export class PeerEndpoints implements Endpoints {
     } finally {
       over.removeEventListener('abort', wake)
       unobserve()
+      unannounce()
     }
   }
 
@@ -140,6 +147,7 @@ function differences(
 }
 
 function isSame(a: Endpoint, b: Endpoint): boolean {
+  if (JSON.stringify(a.announced) !== JSON.stringify(b.announced)) return false
   if (a.state !== b.state || a.eligible !== b.eligible || a.host !== b.host || a.serviceName !== b.serviceName) return false
   return a.ports.join() === b.ports.join() && a.networks.join() === b.networks.join()
 }

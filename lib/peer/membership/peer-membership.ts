@@ -101,6 +101,15 @@ export class PeerMembership implements NodeSigns, AsyncDisposable {
     return record?.state === 'dead' || record?.state === 'left' ? undefined : record?.epoch
   }
 
+  view(node: string): MemberView | undefined {
+    return this.#runner.member(node)
+  }
+
+  /** Publishes data in this member's record. */
+  setMeta(meta: Uint8Array): void {
+    this.#runner.setMeta(meta)
+  }
+
   /** All known members, including this peer. */
   members(): MemberView[] {
     return this.#runner.members()

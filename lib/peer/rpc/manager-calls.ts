@@ -32,11 +32,11 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
       for await (const line of pool.stream(to, 'agent.logs', { task, request }, { signal, itemValuesMax: lineValuesMax }))
         yield readLogLine(line)
     },
-    forward: async (to, verb, params, { requestId, deadlineMs, signal, by }) =>
+    forward: async (to, verb, params, { requestId, deadlineMs, signal, by, who }) =>
       (await pool.call(
         to,
         `control.${verb}`,
-        { params, requestId, deadlineMs, forwarded: true, ...(by !== undefined && { by }) },
+        { params, requestId, deadlineMs, forwarded: true, ...(who !== undefined && { who }), ...(by !== undefined && { by }) },
         { deadlineMs, ...(signal && { signal }) },
       )) as never,
     forwardStream: (to, verb, params, signal) =>

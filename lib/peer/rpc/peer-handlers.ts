@@ -5,9 +5,11 @@ import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
 import { readParams, readStreamParams, streamVerbs, unknownOutcome, verbs } from '../../api/control.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../api/join.js'
 import type { ManagerAddress } from '../../api/session.js'
+import { restrictableVerbs } from '../../api/state-verbs.js'
 import type { LogLine } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import { parseHostPort } from '../../base/host-port.js'
 import type { Manager } from '../../manager/index.js'
 import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -34,6 +36,7 @@ const envelopeSchema = v.object({
   requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
   deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
   forwarded: v.boolean(),
+  who: v.optional(v.pipe(v.string(), v.maxLength(128))),
   by: v.optional(v.pipe(v.string(), v.maxLength(64))),
 })
 const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()) })
@@ -57,10 +60,11 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   }
   for (const verb of verbs) {
     handlers.set(`control.${verb}`, async (value, { signal, identity, link }) => {
-      const { params, requestId, deadlineMs, forwarded, by: said } = read(envelopeSchema, value)
+      const { params, requestId, deadlineMs, forwarded, by: said, who: named } = read(envelopeSchema, value)
       const by = workerAsking(identity, said)
-      const head = { requestId, deadlineMs, signal, ...(by !== undefined && { by }) }
-      const known = readParams(verb, params)
+      const who = verb.startsWith('kv.') ? undefined : requester(identity, link, named)
+      const head = { requestId, deadlineMs, signal, who, ...(by !== undefined && { by }) }
+      const known = restricted(verb, readParams(verb, params), identity)
       const refusal = 'ref' in known ? authorizeNode(identity, `control.${verb}`, known.ref) : undefined
       if (refusal !== undefined) throw refusal
       const own = world.manager()
@@ -118,4 +122,14 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
 function workerAsking({ role, node }: Pick<Identity, 'role' | 'node'>, said: string | undefined): string | undefined {
   if (role === 'worker') return node
   return role === 'manager' ? said : undefined
+}
+
+/** Names the caller for events. Clients share a token and have no name, so their host stands in for one. */
+function requester({ role, node }: Identity, link: { readonly remote: string }, named: string | undefined): string {
+  if (role === 'manager') return named ?? node
+  return role === 'worker' ? node : `${role} at ${parseHostPort(link.remote)?.host ?? link.remote}`
+}
+
+function restricted<Params extends object>(verb: Verb, params: Params, { role }: Identity): Params {
+  return role === 'manager' || role === 'operator' || !restrictableVerbs.has(verb) ? params : { ...params, isRestricted: true }
 }

@@ -1,0 +1,129 @@
+/** The public `kv` object. */
+import { toBytes } from '../base/bytes.js'
+import type { Clock } from '../base/clock.js'
+import { SkeinError } from '../base/errors.js'
+import { transactionItemsMax } from '../model/kv.js'
+import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
+import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
+import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from './kv-types.js'
+import { watchKeys } from './kv-watch.js'
+import type { WireWrite } from './state-verbs.js'
+import type { Version } from './types.js'
+import { assert } from '../base/assert.js'
+
+/** Resolves with the lease that ends with this peer or client. */
+export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string }>
+type Page = ControlVerbs['kv.list'][1]
+
+const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
+
+export function kvOver(caller: ControlCaller, clock: Clock, processLease: ProcessLease | undefined): KV {
+  const call = async <V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead) =>
+    await caller.call(verb, readParams(verb, params), head)
+  const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
+    const params = readParams('kv.transaction', {
+      checks: itemsOf('checks', checks).map(checkOf),
+      writes: itemsOf('writes', writes).map(writeOf),
+    })
+    if (!writes.some(isEphemeral)) return await caller.call('kv.transaction', params, head)
+    assert(processLease !== undefined, 'peers and clients have a lease for their keys')
+    const { id: lease } = await processLease(head)
+    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease } : write))
+    return await caller.call('kv.transaction', { ...params, writes: leased }, head)
+  }
+  return {
+    get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, headOf('kv.get', o, ['stale']))) ?? undefined,
+    async read(key, o) {
+      const reading = await call('kv.read', { key }, headOf('kv.read', o))
+      return { ...reading, value: reading.value } // the wire omits an undefined value
+    },
+    async put(key, value, o) {
+      const head = headOf('kv.put', o, putOptions)
+      const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
+      if (ttlMs === undefined && ephemeral === false)
+        return await caller.call('kv.put', readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) }), head)
+      const write = { key, value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+      return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+    },
+    delete: async (key, o) => void (await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))),
+    list(prefix, o) {
+      headOf('kv.list', o)
+      return keyList((after) => call('kv.list', { prefix, ...(after !== undefined && { after }) }, headOf('kv.list', o)))
+    },
+    watch(prefix, o) {
+      refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
+      if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
+      const params = readStreamParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) })
+      return watchKeys(caller, clock, params, o?.signal)
+    },
+    transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
+    increment: async (key, by = 1, o = undefined) =>
+      await call(
+        'kv.increment',
+        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },
+        headOf('kv.increment', o, ['ttlMs']),
+      ),
+  }
+}
+
+/** The entries and the version share the first page, which is read when either is first used. */
+function keyList(read: (after: string | undefined) => Promise<Page>): KeyList {
+  let first: Promise<Page> | undefined
+  const firstPage = (): Promise<Page> => {
+    first ??= read(undefined)
+    return first
+  }
+  async function* entries(): AsyncGenerator<KeyEntry> {
+    for (let page = await firstPage(); ; page = await read(page.items.at(-1)?.key)) {
+      yield* page.items
+      if (!page.more) return
+    }
+  }
+  const list: AsyncIterable<KeyEntry> = entries()
+  return Object.defineProperty(list, 'version', { get: async () => (await firstPage()).version }) as KeyList
+}
+
+function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
+  if (!Array.isArray(items))
+    throw invalidOption(what, `kv.transaction: ${what}: expected an array, which may be empty`, undefined)
+  if (items.length <= transactionItemsMax) return items
+  const words = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: items.length, limit: transactionItemsMax })
+}
+
+function checkOf(check: KeyCheck, at: number): unknown {
+  const path = `checks.${at}`
+  refuseUnknown(`kv.transaction: ${path}`, check, ['key', 'version', 'value'])
+  const { key, version, value }: { key: string; version?: unknown; value?: Uint8Array | string } = { ...check }
+  if (version === undefined && value === undefined)
+    throw invalidOption(
+      path,
+      `kv.transaction: ${path}: expected { key, version }, { key, version: 'absent' } or { key, value }`,
+      undefined,
+    )
+  return { key, version, value: value === undefined ? undefined : toBytes(value) }
+}
+
+function writeOf(write: KeyWrite, at: number): WireWrite {
+  const path = `writes.${at}`
+  const given: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
+  const { key, value, ttlMs, ephemeral = false } = given
+  refuseUnknown(
+    `kv.transaction: ${path}`,
+    write,
+    given.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],
+  )
+  if (given.delete === true) return { key }
+  if (value === undefined)
+    throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
+  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'ephemeral: expected true or false', ephemeral)
+  return { key, value: toBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
+}
+
+function isEphemeral(write: KeyWrite): boolean {
+  return 'ephemeral' in write && write.ephemeral === true
+}
+
+function conditionOf<T>(o: { readonly ifVersion?: T } | undefined): { readonly ifVersion?: T } {
+  return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
+}

@@ -1,0 +1,120 @@
+/** The part of the control API that serves transactions, counters, topics, events and `services.ensure`. */
+import * as v from 'valibot'
+import { transactionItemsMax, ttlMsMax } from '../model/kv.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { ClusterEvent } from './event-types.js'
+import type { KeyReading } from './kv-types.js'
+import type { Service, Version } from './types.js'
+
+export const messageBytesMax = 64 * 1024
+/** The most messages in one call or answer. */
+export const batchMessagesMax = 1_000
+/** A call or an answer takes no further message once it has this size. */
+export const batchBytes = 1024 * 1024
+/** The most topics that one peer or client subscribes to. Every poll names all of them. */
+export const topicsMax = 1_000
+/** The limits on the leader's recent messages, on a sender's unsent messages and on a subscription's unread messages. */
+export const backlogMax = { messages: 10_000, bytes: 16 * 1024 * 1024 } as const
+/** The leader answers a waiting poll after this time at the latest. */
+export const pollMs = 20_000
+
+/** Each leader numbers its messages from 1. */
+export interface TopicPosition {
+  readonly term: number
+  readonly index: number
+}
+
+export interface SentMessage {
+  readonly topic: string
+  readonly data: Uint8Array
+  /** Rises with each message of a sender. Subscribers use it to drop the duplicates that a retry creates. */
+  readonly serial: number
+}
+
+export interface RelayedMessage extends SentMessage {
+  readonly sender: string
+  readonly index: number
+}
+
+export interface TopicPage {
+  readonly messages: readonly RelayedMessage[]
+  /** Where the next poll continues. */
+  readonly next: TopicPosition
+  /** The index of the leader's newest message. */
+  readonly newest: number
+  /** Messages before this page may have been lost. */
+  readonly hasGap: boolean
+}
+
+/** Without `value`, the key is deleted. */
+export interface WireWrite {
+  readonly key: string
+  readonly value?: Uint8Array
+  readonly ttlMs?: number
+  readonly lease?: string
+}
+
+interface WireCheck {
+  readonly key: string
+  readonly version?: Version | 'absent'
+  readonly value?: Uint8Array
+}
+
+/** The receiving peer sets this flag for a caller with a worker's key. */
+interface Restrictable {
+  readonly isRestricted?: boolean
+}
+
+export interface StateVerbs {
+  'kv.read': [{ readonly key: string }, KeyReading]
+  'kv.transaction': [{ readonly checks: readonly WireCheck[]; readonly writes: readonly WireWrite[] }, Version]
+  'kv.increment': [{ readonly key: string; readonly by: number; readonly ttlMs?: number }, number]
+  'topics.send': [{ readonly sender: string; readonly messages: readonly SentMessage[] }, null]
+  /** Without `after`, returns only the current position. With `wait`, waits for a message. */
+  'topics.poll': [{ readonly topics: readonly string[]; readonly after?: TopicPosition; readonly wait: boolean }, TopicPage]
+  /** Events with ids above `after`. */
+  'events.list': [
+    { readonly after: number; readonly sinceMs: number } & Restrictable,
+    { readonly items: readonly ClusterEvent[]; readonly newest: number; readonly stale?: boolean },
+  ]
+  'services.ensure': [{ readonly spec: ServiceSpec } & Restrictable, Service]
+}
+
+/** Verbs that every role may call, but that do less for a worker's key. */
+export const restrictableVerbs: ReadonlySet<string> = new Set<keyof StateVerbs>(['events.list', 'services.ensure'])
+
+/** A lone surrogate has no UTF-8 encoding, so two different keys could collide. */
+export const keySchema = v.pipe(
+  v.string(),
+  v.check((text) => !/\p{Surrogate}/u.test(text), 'expected whole characters; it was cut through one'),
+)
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const id = v.pipe(v.string(), v.maxLength(128))
+const value = v.optional(v.instance(Uint8Array, 'expected a string or a Uint8Array'))
+const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
+const ttlMs = v.optional(v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)))
+const check = v.strictObject({ key: keySchema, version: v.optional(v.union([count, v.literal('absent')])), value })
+const write = v.strictObject({ key: keySchema, value, ttlMs, lease: v.optional(id) })
+export const topicSchema = v.pipe(keySchema, v.nonEmpty(), v.maxLength(256))
+const message = v.strictObject({
+  topic: topicSchema,
+  data: v.pipe(v.instance(Uint8Array), v.maxLength(messageBytesMax)),
+  serial: count,
+})
+
+export const stateSchemas = {
+  'kv.read': v.strictObject({ key: keySchema }),
+  'kv.transaction': v.strictObject({
+    checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),
+    writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
+  }),
+  'kv.increment': v.strictObject({ key: keySchema, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs }),
+  'topics.send': v.strictObject({ sender: id, messages: v.pipe(v.array(message), v.maxLength(batchMessagesMax)) }),
+  'topics.poll': v.strictObject({
+    topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
+    after: v.optional(v.strictObject({ term: count, index: count })),
+    wait: v.boolean(),
+  }),
+  'events.list': v.strictObject({ after: count, sinceMs: v.number(), isRestricted: v.optional(v.boolean()) }),
+} as const

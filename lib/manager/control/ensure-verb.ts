@@ -1,0 +1,63 @@
+/** `services.ensure`. It writes through the verbs that create and replace, so images and rollouts behave as they do there. */
+import { nanoid } from 'nanoid'
+import type { CallHead, ControlVerbs } from '../../api/control.js'
+import type { Service } from '../../api/types.js'
+import { isOneOf, SkeinError } from '../../base/errors.js'
+import { retry } from '../../base/retry.js'
+import type { Op } from '../../model/command.js'
+import { planEnsure } from '../../model/ensure.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
+import type { View } from '../../store/view.js'
+import { presentService } from './present.js'
+import type { ControlWorld } from './world.js'
+import type { Handlers, Writer } from './writer.js'
+
+type ServiceWrites = (submit: Writer['submit']) => Handlers<'services.create' | 'services.replace'>
+
+/** Identical callers need one retry. Each further retry means that a different spec was written meanwhile. */
+const retriesMax = 10
+
+export function ensureVerb(
+  world: Pick<ControlWorld, 'store' | 'linearizable'>,
+  submit: Writer['submit'],
+  writesOver: ServiceWrites,
+): Handlers<'services.ensure'> {
+  const attempt = async ({ spec, isRestricted }: ControlVerbs['services.ensure'][0], head: CallHead): Promise<Service> => {
+    await world.linearizable(head.deadlineMs)
+    const view = world.store.view()
+    const service = view.serviceByName(spec.name)
+    const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
+    const noted: Op[] = plan.type === 'leave' ? [] : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured }]
+    if (plan.type !== 'write') {
+      if (noted.length > 0 && !isRestricted) await submit(noted, head)
+      return presentService(view, service as ServiceRecord)
+    }
+    if (isRestricted) throw notConfirmed(spec.name, service)
+    const writes = writesOver((ops, its) => submit([...ops, ...noted], its))
+    if (service === undefined) return await writes['services.create']({ spec: plan.spec }, head)
+    return await writes['services.replace']({ ref: service.id, spec: plan.spec, version: service.version }, head)
+  }
+  return {
+    'services.ensure': async (params, head) => {
+      const spec = newServiceSpec(params.spec)
+      // Each attempt is a different write. The remembered digest makes a repeated request harmless.
+      return await retry(
+        () => attempt({ ...params, spec }, { ...head, requestId: nanoid() }),
+        (error, retries) => {
+          if (retries === retriesMax || !isOneOf(error, ['ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_VERSION_CONFLICT'])) throw error
+        },
+      )
+    },
+  }
+}
+
+function earlierSpecs(_view: View, { previous }: ServiceRecord): readonly ServiceSpec[] {
+  return [previous].filter((spec) => spec !== undefined)
+}
+
+function notConfirmed(name: string, service: ServiceRecord | undefined): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  const fact = service === undefined ? 'does not exist' : 'has never had this spec'
+  const words = `service ${name} ${fact}, and a worker’s key can only confirm a service; call services.ensure on a manager first`
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.services.ensure' })
+}

@@ -1,0 +1,137 @@
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { pause, settlesWithin } from '../../base/pause.js'
+import { clipped, type EventFacts } from '../../model/event.js'
+import { levelOf } from '../../model/level.js'
+import { type Task, taskId, wasDisplaced } from '../../model/task.js'
+import type { Change } from '../../store/changes.js'
+import type { Store } from '../../store/store.js'
+import { serviceNameOf } from '../control/present.js'
+import type { ControlWorld } from '../control/world.js'
+import type { Duty } from './leadership.js'
+
+interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
+  readonly store: Pick<Store, 'view' | 'submit' | 'onChange'>
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly node: string
+  readonly term: number
+}
+
+/** The failures of one service since the last round. */
+interface Failures {
+  readonly first: Task[]
+  more: number
+}
+
+/** The pause between two commands. With the limits below, it bounds the cost of any number of failures. */
+const roundMs = 1_000
+const servicesPerRound = 10
+const tasksPerService = 3
+const linesMax = 10
+/** A node that takes longer would delay the other events, so the failure is recorded without its output. */
+const linesWithinMs = 2_000
+
+/** Records the events that apply cannot derive: this leader's election, and failed tasks with their last output. */
+export class EventRecorder implements Duty {
+  readonly name = 'events'
+  readonly #world: EventRecorderWorld
+  readonly #stopping = new AbortController()
+  /** By service name, the longest waiting first. */
+  readonly #failures = new Map<string, Failures>()
+  #woken = deferred()
+  #work: Promise<void> = Promise.resolve()
+
+  constructor(world: EventRecorderWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const unlisten = this.#world.store.onChange((changes) => {
+      for (const change of changes) this.#notice(change)
+    })
+    this.#work = this.#run().finally(unlisten)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#woken.resolve()
+    await this.#work
+  }
+
+  #notice(change: Change): void {
+    if (change.kind === 'cluster') this.#woken.resolve()
+    if (change.kind !== 'task' || change.type !== 'set') return
+    const { object: task, was } = change
+    if (task.observed !== 'failed' && task.observed !== 'rejected') return
+    if (task.observed === was?.observed || wasDisplaced(task) || !this.#isSupported) return
+    const service = serviceNameOf(this.#world.store.view(), task)
+    const failures = this.#failures.get(service) ?? { first: [], more: 0 }
+    if (failures.first.length < tasksPerService) failures.first.push(task)
+    else failures.more++
+    this.#failures.set(service, failures)
+    this.#woken.resolve()
+  }
+
+  get #isSupported(): boolean {
+    return levelOf(this.#world.store.view().cluster) >= 3
+  }
+
+  async #run(): Promise<void> {
+    const { store, clock, node, term } = this.#world
+    if (!(await this.#until(() => this.#isSupported))) return
+    await this.#add([{ kind: 'leader', action: 'elected', name: store.view().node(node)?.name ?? node, detail: `term ${term}` }])
+    while (await this.#until(() => this.#failures.size > 0)) {
+      const round = [...this.#failures].slice(0, servicesPerRound)
+      for (const [service] of round) this.#failures.delete(service)
+      await this.#add((await Promise.all(round.map(([service, failures]) => this.#describe(service, failures)))).flat())
+      await pause(clock, roundMs, this.#stopping.signal)
+    }
+  }
+
+  /** Resolves with false if the duty stops first. */
+  async #until(holds: () => boolean): Promise<boolean> {
+    while (!this.#stopping.signal.aborted && !holds()) {
+      this.#woken = deferred()
+      await this.#woken.promise
+    }
+    return !this.#stopping.signal.aborted
+  }
+
+  async #describe(service: string, { first, more }: Failures): Promise<readonly EventFacts[]> {
+    const describe = async (task: Task): Promise<EventFacts> => {
+      const node = this.#world.store.view().node(task.node ?? '')
+      const detail = clipped(node === undefined ? task.message : `on ${node.name}: ${task.message}`)
+      return { kind: 'task', action: task.observed, name: `${service}.${task.slot}`, detail, lines: await this.#lastLines(task) }
+    }
+    const events = await Promise.all(first.map(describe))
+    return more === 0 ? events : [...events, { kind: 'task', action: 'failed', name: `${service}.*`, detail: `${more} more` }]
+  }
+
+  /** Never rejects: if the node fails to answer, the lines read so far are returned. */
+  async #lastLines(task: Task): Promise<readonly string[]> {
+    const { clock, agentLogs } = this.#world
+    const over = new AbortController()
+    const signal = AbortSignal.any([over.signal, this.#stopping.signal])
+    const lines: string[] = []
+    const read = async (node: string): Promise<void> => {
+      for await (const { text } of agentLogs(node, taskId(task), { follow: false, tail: linesMax }, signal)) {
+        if (signal.aborted || lines.push(clipped(text)) === linesMax) return
+      }
+    }
+    if (task.node !== undefined) await settlesWithin(read(task.node), clock, linesWithinMs)
+    over.abort()
+    return lines
+  }
+
+  async #add(events: readonly EventFacts[]): Promise<void> {
+    const { store, logger } = this.#world
+    try {
+      await store.submit([{ op: 'events.add', events }], { by: 'leader', signal: this.#stopping.signal })
+    } catch (error) {
+      logger.debug({ error: messageOf(error) }, 'events could not be recorded')
+    }
+  }
+}

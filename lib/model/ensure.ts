@@ -1,0 +1,72 @@
+/** Decides what `services.ensure` does. Specs carry no order, so a service remembers digests of the specs it has had. Pure. */
+import { createHash } from 'node:crypto'
+import type { Ensured, Service, ServiceSpec } from './service.js'
+import { givenReplicas } from './service.js'
+
+/** A process whose spec is older than this many others would count as new. Each digest costs about 20 bytes in the record. */
+const digestsMax = 200
+
+/** Adds rather than replaces digests, so that concurrent callers lose none. */
+export function remembered(was: Ensured | undefined, { digests, replicas }: Ensured): Ensured {
+  return { digests: [...new Set([...(was?.digests ?? []), ...digests])].slice(-digestsMax), replicas }
+}
+
+export type EnsurePlan =
+  /** The service has or had this spec. */
+  | { readonly type: 'leave' }
+  /** The service has this spec, which was set by other means. */
+  | { readonly type: 'remember'; readonly ensured: Ensured }
+  | { readonly type: 'write'; readonly spec: ServiceSpec; readonly ensured: Ensured }
+
+/**
+ * @param given The caller's spec, before its image is pinned. A tag that has moved therefore does not make a spec new.
+ * @param earlier The earlier specs that the store still holds for this service.
+ */
+export function planEnsure(
+  given: ServiceSpec,
+  service: Pick<Service, 'spec' | 'ensured'> | undefined,
+  earlier: readonly ServiceSpec[],
+): EnsurePlan {
+  const [shape, replicas] = [shapeOf(given), givenReplicas(given)]
+  const digest = `${shape}/${replicas ?? ''}`
+  const known = service?.ensured?.digests ?? []
+  if (known.includes(digest)) return { type: 'leave' }
+  const [current, past] = [service === undefined ? [] : shapesOf(service.spec), earlier.flatMap(shapesOf)]
+  const isKnown = (each: string): boolean => known.some((entry) => entry.startsWith(each))
+  const isCurrent = current.includes(shape)
+  if (!isCurrent && (isKnown(shape) || past.includes(shape))) return { type: 'leave' }
+  const digests = [...new Set([...past, ...current].filter((each) => !isKnown(each))), digest]
+  const ensured = { digests, replicas: replicas ?? 0 }
+  if (service === undefined) return { type: 'write', spec: given, ensured }
+  const running = givenReplicas(service.spec)
+  // Without an earlier ensure, any change of the service may have been a scale.
+  const isScaled = service.ensured === undefined ? earlier.length > 0 : running !== service.ensured.replicas
+  const count = isScaled && replicas !== undefined ? (running ?? replicas) : replicas
+  if (isCurrent && count === running) return { type: 'remember', ensured }
+  // If only the count changes, keep the stored spec with its pinned image.
+  const spec = isCurrent ? service.spec : given
+  return {
+    type: 'write',
+    spec: count === undefined || count === givenReplicas(spec) ? spec : { ...spec, mode: { replicas: count } },
+    ensured,
+  }
+}
+
+/** The shapes that a caller may have given for this stored spec: the leader may have pinned its image. */
+function shapesOf(stored: ServiceSpec): readonly string[] {
+  const [tag, pin] = stored.task.image?.split('@') ?? []
+  if (tag === undefined || pin === undefined) return [shapeOf(stored)]
+  return [shapeOf(stored), shapeOf({ ...stored, task: { ...stored.task, image: tag } })]
+}
+
+/** A digest of everything except the number of replicas. Digests are stored, so this function must not change. */
+function shapeOf(spec: ServiceSpec): string {
+  const task = { ...spec.task, image: spec.task.image?.replace(/:latest$/, ''), localImage: undefined }
+  const text = JSON.stringify({ ...spec, task, mode: givenReplicas(spec) === undefined ? spec.mode : undefined }, sortKeys)
+  return createHash('sha256').update(text).digest('base64url').slice(0, 16)
+}
+
+function sortKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+}

@@ -1,0 +1,42 @@
+/** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
+
+export const eventKinds = ['service', 'rollout', 'task', 'node', 'leader', 'secret', 'config', 'network', 'cluster'] as const
+export type EventKind = (typeof eventKinds)[number]
+
+export interface EventFacts {
+  readonly kind: EventKind
+  /** One word, such as `created`. docs/events.md lists the actions of each kind. */
+  readonly action: string
+  /** The name of the object. */
+  readonly name: string
+  /** The changed fields, or the reason. Never the value of a variable or a secret. May be empty. */
+  readonly detail: string
+  /** The last output of a failed task. */
+  readonly lines?: readonly string[]
+}
+
+export interface StoredEvent extends EventFacts {
+  /** Counts the cluster's events from 1. */
+  readonly id: number
+  readonly atMs: number
+  /** The requester. Empty if the cluster acted by itself. */
+  readonly by: string
+}
+
+/** Each group has a limit of its own, so that a crash loop or a flapping network cannot push out who changed what. */
+export const eventsKept = { changes: 1_000, nodes: 500, tasks: 200 } as const
+export type EventGroup = keyof typeof eventsKept
+
+export function groupOf({ kind, by }: Pick<StoredEvent, 'kind' | 'by'>): EventGroup {
+  if (kind === 'task') return 'tasks'
+  return (kind === 'node' || kind === 'leader') && by === '' ? 'nodes' : 'changes'
+}
+
+const textCharsMax = 300
+
+/** Cuts a detail or a line to its limit, between whole characters. */
+export function clipped(text: string): string {
+  if (text.length <= textCharsMax) return text
+  // Copy the characters, because a slice would keep the whole text alive.
+  return `${[...text.slice(0, textCharsMax)].slice(0, -1).join('')}…`
+}

@@ -1,0 +1,101 @@
+/** Produces the events of `peer.on` that no other part emits. */
+import type { Status } from '../api/types.js'
+import type { Clock } from '../base/clock.js'
+import type { NodeRole } from '../model/node.js'
+import type { AppEvents } from './app-events.js'
+import type { PeerMembership } from './membership/peer-membership.js'
+import type { PeerEvents } from './types.js'
+
+interface SourceWorld {
+  readonly events: AppEvents
+  readonly clock: Clock
+  readonly members: Pick<PeerMembership, 'members' | 'view' | 'observe'>
+  role(): NodeRole
+  /** Asks a manager. */
+  clusterStatus(): Promise<Pick<Status, 'leader' | 'term'>>
+}
+
+type MemberState = PeerEvents['member'][0]['state']
+
+/** A stall is measured from the next sample that was due, so it may be this much longer than reported. */
+const sampleMs = 100
+/** Shorter delays are common on a busy machine, and far from an election timeout. */
+const stallMs = 200
+
+const memberStates = { alive: 'alive', suspect: 'suspect', degraded: 'suspect', dead: 'gone', left: 'left' } as const
+
+export class EventSources {
+  readonly #world: SourceWorld
+  /** The last state of each member that is alive or suspect. */
+  readonly #present = new Map<string, MemberState>()
+  #role: NodeRole
+  #leaderTerm = 0
+  #unobserve: (() => void) | undefined
+  #stopSampling: (() => void) | undefined
+
+  constructor(world: SourceWorld) {
+    this.#world = world
+    this.#role = world.role()
+  }
+
+  start(): void {
+    const { members } = this.#world
+    for (const { id } of members.members()) this.#readMember(id)
+    this.#unobserve = members.observe((node) => this.#readMember(node))
+  }
+
+  stop(): void {
+    this.#unobserve?.()
+    this.#unobserve = undefined
+    this.listenersChanged()
+  }
+
+  /** Samples the event loop only while the app listens for stalls. */
+  listenersChanged(): void {
+    if (this.#unobserve !== undefined && this.#world.events.listenerCount('stall') > 0) {
+      this.#stopSampling ??= this.#sample()
+      return
+    }
+    this.#stopSampling?.()
+    this.#stopSampling = undefined
+  }
+
+  roleMayHaveChanged(): void {
+    const [role, was] = [this.#world.role(), this.#role]
+    this.#role = role
+    if (role !== was) this.#world.events.tell('role', { role, was })
+  }
+
+  /** A worker takes no part in Raft, but opens a new session with each leader. Never rejects. */
+  async sessionChanged(): Promise<void> {
+    const { events, role, clusterStatus } = this.#world
+    if (role() !== 'worker' || events.listenerCount('leader') === 0) return
+    const status = await clusterStatus().catch(() => undefined) // a lost manager causes another session
+    if (status?.leader === undefined || status.term <= this.#leaderTerm || this.#unobserve === undefined) return
+    this.#leaderTerm = status.term
+    events.tell('leader', { leader: status.leader, term: status.term })
+  }
+
+  /** Call for nodes that were removed from the cluster. Membership drops them without an event. */
+  remove(nodes: readonly string[]): void {
+    for (const node of nodes) this.#readMember(node)
+  }
+
+  #readMember(node: string): void {
+    const state = memberStates[this.#world.members.view(node)?.state ?? 'dead']
+    if (state === this.#present.get(node)) return
+    if (state === 'alive' || state === 'suspect') this.#present.set(node, state)
+    else if (!this.#present.delete(node)) return
+    this.#world.events.tell('member', { node, state })
+  }
+
+  #sample(): () => void {
+    const { clock, events } = this.#world
+    let lastMs = clock.now()
+    return clock.every(sampleMs, () => {
+      const blockedMs = Math.round(clock.now() - lastMs - sampleMs)
+      lastMs = clock.now()
+      if (blockedMs >= stallMs) events.tell('stall', { blockedMs })
+    })
+  }
+}
