@@ -1,15 +1,16 @@
 /** The public `kv` object. */
+
+import { assert } from '../base/assert.js'
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
-import { transactionItemsMax } from '../model/kv.js'
+import { transactionBytesMax, transactionItemsMax } from '../model/kv.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
 import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
 import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from './kv-types.js'
 import { watchKeys } from './kv-watch.js'
 import type { WireWrite } from './state-verbs.js'
 import type { Version } from './types.js'
-import { assert } from '../base/assert.js'
 
 /** Resolves with the lease that ends with this peer or client. */
 export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string }>
@@ -25,6 +26,7 @@ export function kvOver(caller: ControlCaller, clock: Clock, processLease: Proces
       checks: itemsOf('checks', checks).map(checkOf),
       writes: itemsOf('writes', writes).map(writeOf),
     })
+    refuseTooLarge([...params.checks, ...params.writes])
     if (!writes.some(isEphemeral)) return await caller.call('kv.transaction', params, head)
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
     const { id: lease } = await processLease(head)
@@ -89,6 +91,13 @@ function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[
   if (items.length <= transactionItemsMax) return items
   const words = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: items.length, limit: transactionItemsMax })
+}
+
+function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
+  const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
+  if (size <= transactionBytesMax) return
+  const words = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'transaction', size, limit: transactionBytesMax })
 }
 
 function checkOf(check: KeyCheck, at: number): unknown {

@@ -10,8 +10,8 @@ import type { Availability, NodeDescription, NodeRole, NodeState } from '../mode
 import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
-import type { JobStatus, Jobs } from './job-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
+import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
 import type { Topics } from './topics/types.js'
 

@@ -2,6 +2,8 @@
 
 /** The most checks, and the most writes, of one transaction. Applying that many holds a manager for a few milliseconds. */
 export const transactionItemsMax = 1_000
+/** All keys and values of one transaction. The rest of a command's 1.5 MiB is left for the operations. */
+export const transactionBytesMax = 1.25 * 1024 * 1024
 export const ttlMsMax = 365 * 24 * 3_600_000
 
 export type KvOp =

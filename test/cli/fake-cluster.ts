@@ -403,12 +403,18 @@ export function fakeCluster(state: FakeState): Cluster {
       list: (prefix) => ({
         version: Promise.resolve(7),
         async *[Symbol.asyncIterator]() {
-        heard('kv.list', prefix)
-        for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
-      }}),
-      read: needsPeers, watch: needsPeers, transaction: needsPeers, increment: needsPeers,
+          heard('kv.list', prefix)
+          for (const [key, entry] of state.kv) if (key.startsWith(prefix)) yield { key, ...entry }
+        },
+      }),
+      read: needsPeers,
+      watch: needsPeers,
+      transaction: needsPeers,
+      increment: needsPeers,
     },
-    broadcast: needsPeers, subscribe: needsPeers, events: needsPeers,
+    broadcast: needsPeers,
+    subscribe: needsPeers,
+    events: needsPeers,
     async *watch() {},
     async *follow(goals, o) {
       heard('follow', goals, o)
