@@ -10,7 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
-import { keySchema as key, type StateVerbs, stateSchemas } from './state-verbs.js'
+import { keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
   CertificateAuthority,
@@ -252,7 +252,7 @@ const verbSchemas = {
   'networks.list': v.strictObject({ filter }),
   'networks.remove': byRef,
   ...stateSchemas,
-  'services.ensure': v.strictObject({ spec, isRestricted: v.optional(v.boolean()) }),
+  'services.ensure': v.strictObject({ spec, restrictedTo }),
   'kv.get': v.strictObject({ key, stale: v.boolean() }),
   'kv.put': v.strictObject({ key, value: bytes, ifVersion: v.optional(v.union([count, v.literal('absent')])) }),
   'kv.delete': v.strictObject({ key, ifVersion: v.optional(count) }),

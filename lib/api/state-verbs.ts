@@ -60,9 +60,9 @@ interface WireCheck {
   readonly value?: Uint8Array
 }
 
-/** The receiving peer sets this flag for a caller with a worker's key. */
+/** The receiving peer sets this field to the caller's role if the caller has a worker's key. */
 interface Restrictable {
-  readonly isRestricted?: boolean
+  readonly restrictedTo?: string
 }
 
 export interface StateVerbs {
@@ -91,6 +91,7 @@ export const keySchema = v.pipe(
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const id = v.pipe(v.string(), v.maxLength(128))
+export const restrictedTo = v.optional(v.pipe(id, v.nonEmpty()))
 const value = v.optional(v.instance(Uint8Array, 'expected a string or a Uint8Array'))
 const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
 const ttlMs = v.optional(v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)))
@@ -116,5 +117,5 @@ export const stateSchemas = {
     after: v.optional(v.strictObject({ term: count, index: count })),
     wait: v.boolean(),
   }),
-  'events.list': v.strictObject({ after: count, sinceMs: v.number(), isRestricted: v.optional(v.boolean()) }),
+  'events.list': v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),
 } as const

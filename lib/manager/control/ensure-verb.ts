@@ -23,17 +23,17 @@ export function ensureVerb(
   submit: Writer['submit'],
   writesOver: ServiceWrites,
 ): Handlers<'services.ensure'> {
-  const attempt = async ({ spec, isRestricted }: ControlVerbs['services.ensure'][0], head: CallHead): Promise<Service> => {
+  const attempt = async ({ spec, restrictedTo }: ControlVerbs['services.ensure'][0], head: CallHead): Promise<Service> => {
     await world.linearizable(head.deadlineMs)
     const view = world.store.view()
     const service = view.serviceByName(spec.name)
     const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
     const noted: Op[] = plan.type === 'leave' ? [] : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured }]
     if (plan.type !== 'write') {
-      if (noted.length > 0 && !isRestricted) await submit(noted, head)
+      if (noted.length > 0 && !restrictedTo) await submit(noted, head)
       return presentService(view, service as ServiceRecord)
     }
-    if (isRestricted) throw notConfirmed(spec.name, service)
+    if (restrictedTo) throw notConfirmed(spec.name, service, restrictedTo)
     const writes = writesOver((ops, its) => submit([...ops, ...noted], its))
     if (service === undefined) return await writes['services.create']({ spec: plan.spec }, head)
     return await writes['services.replace']({ ref: service.id, spec: plan.spec, version: service.version }, head)
@@ -56,8 +56,8 @@ function earlierSpecs(_view: View, { previous }: ServiceRecord): readonly Servic
   return [previous].filter((spec) => spec !== undefined)
 }
 
-function notConfirmed(name: string, service: ServiceRecord | undefined): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+function notConfirmed(name: string, service: ServiceRecord | undefined, role: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
   const fact = service === undefined ? 'does not exist' : 'has never had this spec'
   const words = `service ${name} ${fact}, and a worker’s key can only confirm a service; call services.ensure on a manager first`
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.services.ensure' })
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role, verb: 'control.services.ensure' })
 }

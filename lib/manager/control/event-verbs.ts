@@ -6,10 +6,10 @@ import type { Handlers } from './writer.js'
 
 export function eventVerbs(view: () => View): Handlers<'events.list'> {
   return {
-    'events.list': async ({ after, sinceMs, isRestricted }) => {
+    'events.list': async ({ after, sinceMs, restrictedTo }) => {
       const { events } = view()
       // A worker's key may not list secrets or configs, so it must not learn their names here.
-      const isVisible = ({ kind }: StoredEvent): boolean => !isRestricted || (kind !== 'secret' && kind !== 'config')
+      const isVisible = ({ kind }: StoredEvent): boolean => !restrictedTo || (kind !== 'secret' && kind !== 'config')
       const found = [...events.values()].filter((event) => event.id > after && event.atMs >= sinceMs && isVisible(event))
       return { items: found.map(presentEvent), newest: events.newest }
     },

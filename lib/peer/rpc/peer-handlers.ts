@@ -131,5 +131,7 @@ function requester({ role, node }: Identity, link: { readonly remote: string }, 
 }
 
 function restricted<Params extends object>(verb: Verb, params: Params, { role }: Identity): Params {
-  return role === 'manager' || role === 'operator' || !restrictableVerbs.has(verb) ? params : { ...params, isRestricted: true }
+  if (role === 'manager' || role === 'operator' || !restrictableVerbs.has(verb)) return params
+  // A worker that relays a client's call has already named the client's role.
+  return 'restrictedTo' in params && params.restrictedTo !== undefined ? params : { ...params, restrictedTo: role }
 }
