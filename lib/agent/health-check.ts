@@ -11,8 +11,8 @@ export interface HealthWatch extends ProbeTarget {
   readonly unit: Unit
   readonly check: HealthCheck
   readonly clock: Clock
-  /** Called when a running task begins or ceases to fail its probes. */
-  readonly onChange: (fault: string | undefined) => void
+  /** Called after each probe, with the reason if it failed. */
+  readonly onProbe: (fault: string | undefined) => void
 }
 
 export type HealthResult =
@@ -34,7 +34,7 @@ export async function watchHealth(watch: HealthWatch, from: 'starting' | 'health
 }
 
 async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
-  const { clock, check, onChange } = watch
+  const { clock, check, onProbe } = watch
   const times = healthTimes(check)
   const beganMs = clock.now()
   let was: Health = { state: from }
@@ -42,7 +42,7 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
     const fault = await probeWithin(watch, times.timeoutMs, signal)
     const health = healthAfter(was, fault, clock.now() - beganMs, times)
-    if (from === 'healthy' && health.state !== was.state) onChange(fault)
+    onProbe(fault)
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
     was = health
   }

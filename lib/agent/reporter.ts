@@ -1,6 +1,7 @@
 import type { TaskReport } from '../api/session.js'
 import { abortable } from '../base/abort.js'
 import { type Deferred, deferred } from '../base/deferred.js'
+import { changesHealth } from '../model/health.js'
 import { canAdvance, isTerminal } from '../model/task.js'
 
 /** The maximum number of reports in one message. The rest follows after the acknowledgement. */
@@ -30,10 +31,10 @@ export class Reporter {
     this.#sink = sink
   }
 
-  /** Queues a report. Returns false and drops the report if its state is no later than the previous state. */
+  /** Queues a report. Returns false and drops the report if it brings neither a later state nor a change of health. */
   update(report: TaskReport): boolean {
     const last = this.#latest.get(report.id)
-    if (last !== undefined && !canAdvance(last.state, report.state)) return false
+    if (last !== undefined && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
     this.#latest.set(report.id, report)
     this.#due.add(report.id)
     this.#sink?.set(report)

@@ -9,7 +9,7 @@ import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
-import { effectiveHealth } from '../model/health.js'
+import { changesHealth, effectiveHealth, failingWords } from '../model/health.js'
 import { type DesiredState, isTerminal } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
@@ -34,7 +34,7 @@ export interface TaskRunnerOptions {
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
   /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
-  /** Called when `isUnhealthy` changes. */
+  /** Called when the running task begins or ceases to fail its probes. That change of `report` is not stored. */
   readonly healthChanged: () => void
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
@@ -95,7 +95,6 @@ export class TaskRunner {
   #fenced: string | undefined
   /** Why the health check gave up on the task. */
   #failedHealth: string | undefined
-  #isUnhealthy = false
   #ended: Promise<void> | undefined
 
   constructor(options: TaskRunnerOptions) {
@@ -117,11 +116,6 @@ export class TaskRunner {
 
   get report(): TaskReport {
     return this.#report
-  }
-
-  /** True while the running task fails its health probes. */
-  get isUnhealthy(): boolean {
-    return this.#isUnhealthy
   }
 
   /** Resolves when the task has ended, or after `leave`. Rejects if a state could not be stored. */
@@ -295,22 +289,26 @@ export class TaskRunner {
 
   /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
   async #watchHealth(unit: Unit, from: 'starting' | 'healthy'): Promise<HealthResult | undefined> {
-    const { task, node, clock, logger, healthChanged } = this.#options
+    const { task, node, clock } = this.#options
     const check = effectiveHealth(task.spec.health, unit.imageHealth)
     if (check === undefined) return undefined
-    const onChange = (fault: string | undefined): void => {
-      if (fault !== undefined) logger.warn({ task: task.id, why: fault }, 'a task failed a health probe')
-      this.#isUnhealthy = fault !== undefined
-      this.#options.traffic?.setHealth(task.id, this.#isUnhealthy ? 'unhealthy' : 'healthy')
-      healthChanged()
-    }
     const result = await watchHealth(
-      { unit, ports: assignedOf(this.task, node).spec.ports ?? [], check, clock, onChange },
+      { unit, ports: assignedOf(this.task, node).spec.ports ?? [], check, clock, onProbe: (fault) => this.#probed(fault) },
       from,
       this.#stopWanted.signal,
     )
     if (result.state === 'unhealthy') this.#failedHealth = result.why
     return result
+  }
+
+  #probed(fault: string | undefined): void {
+    const report = {
+      ...this.#report,
+      message: fault === undefined ? 'healthy again' : `${failingWords}: ${fault}`.slice(0, messageMaxChars),
+    }
+    if (!changesHealth(this.#report, report)) return
+    this.#report = report
+    this.#options.healthChanged()
   }
 
   /** Whether the task ended because this peer shuts down. Such a task counts as stopped, not as failed or complete. */

@@ -341,7 +341,10 @@ export class Worker {
       payloads: (task, signal) => this.#gather(task, signal),
       traffic: this.#options.traffic,
       ending: this.#ending.signal,
-      healthChanged: () => this.#saw(runner),
+      healthChanged: () => {
+        this.#saw(runner)
+        this.#options.reporter.update(runner.report)
+      },
       record: (report) => this.#record(runner.task, report),
       clock,
       random,
@@ -379,8 +382,8 @@ export class Worker {
     this.#begin(again, report, undefined)
   }
 
-  #saw({ task, report, isUnhealthy }: TaskRunner): void {
-    this.#options.witness?.saw(task, isUnhealthy ? { ...report, isUnhealthy } : report)
+  #saw({ task, report }: TaskRunner): void {
+    this.#options.witness?.saw(task, report)
   }
 
   /** Never rejects. */

@@ -1,8 +1,10 @@
 /** Gossip rows with the addresses of tasks. Only a task's node writes its row. Each network has its own gossip scope. */
+
 import { parseHostPort } from '../base/host-port.js'
+import { isFailing } from '../model/health.js'
 import type { NetworkRef } from '../model/network.js'
 import { hasOwnAddress } from '../model/port.js'
-import { array, badMessage, natural, object, oneOf, type Reader, refine, string } from '../wire/decode.js'
+import { array, badMessage, boolean, natural, object, oneOf, optional, type Reader, refine, string } from '../wire/decode.js'
 import type { AssignedTask, TaskReport } from './session.js'
 
 export const endpointTable = 'endpoints'
@@ -28,6 +30,8 @@ export interface EndpointRow {
   readonly ports: readonly number[]
   /** `draining`: the task is stopping and gets no new connections. */
   readonly state: 'ready' | 'draining'
+  /** The task's last health probe failed. Earlier releases ignore this field, whereas they would refuse a new state. */
+  readonly isFailing?: boolean
 }
 
 const portsMax = 16
@@ -42,10 +46,11 @@ export const readEndpointRow = object({
   host: string,
   ports: array(port, { lengthMax: portsMax }),
   state: oneOf('ready', 'draining'),
+  isFailing: optional(boolean),
 }) as Reader<EndpointRow>
 
 /** The row for a running task. Undefined if the task has no endpoint. */
-export function endpointRowOf(task: AssignedTask, { state }: TaskReport, address: string): EndpointRow | undefined {
+export function endpointRowOf(task: AssignedTask, { state, message }: TaskReport, address: string): EndpointRow | undefined {
   // Tasks on an outbound-only peer cannot be reached.
   if (state !== 'running' || address === '') return undefined
   const isStopping = task.desired === 'shutdown' || task.desired === 'remove'
@@ -54,6 +59,7 @@ export function endpointRowOf(task: AssignedTask, { state }: TaskReport, address
     host: hostOf(address),
     ports: portsOf(task),
     state: isStopping ? 'draining' : 'ready',
+    ...(isFailing({ message }) && { isFailing: true }),
   }
 }
 

@@ -1,5 +1,7 @@
 /** Works out from one reading of the tasks what remains until a goal is reached. Pure. */
+
 import { SkeinError } from '../base/errors.js'
+import { isFailing } from '../model/health.js'
 import { isTerminal, notReplacedWords, rank } from '../model/task.js'
 import type { Progress, Service, Task, TaskRest } from './types.js'
 
@@ -118,6 +120,7 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
 
 /** True if the task has the current spec and either runs on a live node or has finished for good. */
 function isDone(task: Task): boolean {
+  if (isFailing({ message: task.why })) return false
   return task.current && (task.finished || (task.observed === 'running' && task.desired === 'running' && !task.away))
 }
 

@@ -129,6 +129,4 @@ export interface TaskReport {
   readonly state: TaskState
   readonly message: string
   readonly exitCode?: number
-  /** The running task failed its last health probe. Only the node's own witness sees this; it is neither stored nor sent. */
-  readonly isUnhealthy?: true
 }

@@ -454,6 +454,8 @@ export interface Endpoint {
   readonly eligible: boolean
   /** The addresses given to `peer.announce`. Such an endpoint has no task: `task` is `name@node`, and `slot` is 0. */
   readonly announced?: Readonly<Record<string, string>>
+  /** The task's last health probe failed. The endpoint is then eligible only while no task of its service is healthy. */
+  readonly failing?: true
 }
 
 /** An endpoint as last delivered and as it is now. Intermediate changes are merged. */

@@ -17,6 +17,7 @@ import type { Random } from '../base/random.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
 import type { Op, TaskObservation } from '../model/command.js'
+import { changesHealth } from '../model/health.js'
 import { levelOf } from '../model/level.js'
 import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../model/node.js'
 import { canAdvance, type TaskState, taskId } from '../model/task.js'
@@ -112,7 +113,7 @@ export class Term {
     })
     this.#tasks = new StatusBatch({
       clock: world.clock,
-      merge: (was, next) => (canAdvance(was.state, next.state) ? next : was),
+      merge: (was, next) => (canAdvance(was.state, next.state) || changesHealth(was, next) ? next : was),
       propose: (updates) => this.#submit([{ op: 'tasks.observe', updates }]),
     })
     this.#watch = new NodeWatch({
@@ -282,7 +283,10 @@ export class Term {
         forget.push(id)
         continue
       }
-      if (!canAdvance(task.observed, state)) continue
+      // Older managers would skip a change of health, and their tables would diverge.
+      const isHealthChange =
+        levelOf(view.cluster) >= 3 && changesHealth({ state: task.observed, message: task.message }, { state, message })
+      if (!canAdvance(task.observed, state) && !isHealthChange) continue
       const update = { task: task.handle, state, message: message.slice(0, messageLengthMax) }
       updates.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])
     }

@@ -54,3 +54,21 @@ export function startAllowanceMs({ startPeriodMs, retries, intervalMs }: HealthT
 export function healthDeadlineMs(check: HealthCheck | undefined): number {
   return check === undefined || check.disabled ? 0 : startAllowanceMs(healthTimes(check)) + reportMs
 }
+
+/** The prefix of the message of a running task whose last probe failed. */
+export const failingWords = 'fails its health check'
+
+interface Reported {
+  readonly state: string
+  readonly message: string
+}
+
+/** A failing task gets new connections only while no task of its service is healthy. */
+export function isFailing({ message }: Pick<Reported, 'message'>): boolean {
+  return message.startsWith(failingWords)
+}
+
+/** True if a running task has begun or ceased to fail its probes. Such a report counts although the state does not advance. */
+export function changesHealth(was: Reported, next: Reported): boolean {
+  return was.state === 'running' && next.state === 'running' && isFailing(was) !== isFailing(next)
+}

@@ -2,7 +2,9 @@
  * The gate holds back a version's first task until the service's dependencies are ready and its pre-deploy task has succeeded.
  * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
  */
+
 import type { Op } from '../model/command.js'
+import { isFailing } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
@@ -55,7 +57,10 @@ function dependencyGate(view: View, { service: name, condition }: Required<Depen
   if (condition === 'service_completed_successfully') return completionGate(run)
   // A task with a health check stays `starting` until it is healthy.
   const startingCounts = condition === 'service_started' && run.spec.task.health !== undefined
-  const isUp = ({ observed }: Task): boolean => observed === 'running' || (startingCounts && observed === 'starting')
+  const isUp = (task: Task): boolean =>
+    task.observed === 'running'
+      ? condition === 'service_started' || !isFailing(task)
+      : startingCounts && task.observed === 'starting'
   const isMet =
     run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
   return isMet

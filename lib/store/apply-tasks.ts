@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../base/errors.js'
 import type { Op, TaskObservation } from '../model/command.js'
+import { changesHealth } from '../model/health.js'
 import { replicasMax } from '../model/resolve-service.js'
 import { canAdvance, isTerminal, rank, type Task, waitingMessage } from '../model/task.js'
 import { forgetSlotsIfUnused, forgetSpecIfUnused } from './apply-service.js'
@@ -81,6 +82,10 @@ export function observeTasks(draft: Draft, { updates }: OpOf<'tasks.observe'>): 
   for (const update of updates) {
     if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
     const task = draft.tables.task(update.task)
+    if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
+      // `observedAtMs` stays the time since which the task runs.
+      draft.write({ kind: 'task', key: task.handle, record: { ...task, message: update.message, version: draft.version } })
+    }
     if (task === undefined || !canAdvance(task.observed, update.state)) continue
     // A task without a node can only move to a terminal state.
     if (task.node === undefined && !isTerminal(update.state)) continue

@@ -117,7 +117,8 @@ function endpointColumns(nodes: readonly Node[]): readonly Column<Endpoint>[] {
     { head: 'NETWORKS', text: ({ networks }) => networks.join(' ') },
     {
       head: 'STATE',
-      text: ({ state, eligible }) => (eligible ? '✔ ready' : `○ ${state === 'ready' ? 'away' : state}`),
+      text: ({ state, eligible, failing }) =>
+        failing && state === 'ready' ? '○ failing' : eligible ? '✔ ready' : `○ ${state === 'ready' ? 'away' : state}`,
       tone: ({ eligible }) => (eligible ? 'good' : 'waiting'),
     },
   ]

@@ -41,7 +41,7 @@ export class PeerEndpoints implements Endpoints {
       const endpoint = merged(found.get(key), row, task, this.#networks.isUsable(row))
       found.set(key, published.length === 0 ? endpoint : { ...endpoint, published })
     }
-    return [...found.values()].sort(byServiceAndSlot)
+    return preferHealthy([...found.values()]).sort(byServiceAndSlot)
   }
 
   async *watch({
@@ -50,6 +50,8 @@ export class PeerEndpoints implements Endpoints {
   }: EndpointFilter & { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly EndpointChange[], void> {
     const over = signal === undefined ? this.#stopping.signal : AbortSignal.any([signal, this.#stopping.signal])
     const told = new Map<string, Endpoint>()
+    // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.
+    let failingCount = 0
     let woken = deferred()
     const wake = (): void => woken.resolve()
     // Tasks that may have changed since the last yield.
@@ -67,7 +69,8 @@ export class PeerEndpoints implements Endpoints {
     try {
       while (!over.aborted) {
         woken = deferred()
-        const changes = this.#changesOf(changed, told, filter)
+        const changes = this.#changesOf(failingCount > 0 ? 'all' : changed, told, filter)
+        for (const { prev, next } of changes) failingCount += (next?.failing ? 1 : 0) - (prev?.failing ? 1 : 0)
         changed = new Map()
         if (changes.length > 0) yield changes
         else await woken.promise
@@ -86,6 +89,7 @@ export class PeerEndpoints implements Endpoints {
   ): EndpointChange[] {
     if (changed === 'all') return differences(told, this.list(filter), told)
     const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row)])
+    if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', told, filter)
     const toldOfThem = new Map<string, Endpoint>()
     for (const key of changed.keys()) {
       const prev = told.get(key)
@@ -103,7 +107,7 @@ function isAskedFor({ service, network }: EndpointFilter, serviceId: string, row
 /** Merges the rows of a task that is on several networks. If they disagree, draining and ineligible win. */
 function merged(
   other: Endpoint | undefined,
-  { network, owner, task, value: { serviceName, host, ports, state } }: HeldRow,
+  { network, owner, task, value: { serviceName, host, ports, state, isFailing } }: HeldRow,
   { service, slot }: { readonly service: string; readonly slot: number },
   isUsable: boolean,
 ): Endpoint {
@@ -120,7 +124,14 @@ function merged(
     ports,
     state: isDraining ? 'draining' : 'ready',
     eligible: isUsable && !isDraining && other?.eligible !== false,
+    ...((isFailing || other?.failing) && { failing: true }),
   }
+}
+
+/** If every task of a service fails its probes, the check may be at fault, so all stay eligible. */
+function preferHealthy(endpoints: readonly Endpoint[]): Endpoint[] {
+  const served = new Set(endpoints.filter(({ eligible, failing }) => eligible && !failing).map(({ service }) => service))
+  return endpoints.map((each) => (each.failing && served.has(each.service) ? { ...each, eligible: false } : each))
 }
 
 /** Returns how `present` differs from `told`, and updates `told`. Entries of `looked` missing from `present` are removals. */
@@ -148,6 +159,7 @@ function differences(
 
 function isSame(a: Endpoint, b: Endpoint): boolean {
   if (JSON.stringify(a.announced) !== JSON.stringify(b.announced)) return false
+  if (a.failing !== b.failing) return false
   if (a.state !== b.state || a.eligible !== b.eligible || a.host !== b.host || a.serviceName !== b.serviceName) return false
   return a.ports.join() === b.ports.join() && a.networks.join() === b.networks.join()
 }
