@@ -63,7 +63,9 @@ export class Balancer {
 
   /** Whether the task may get new work, also on a connection that is already open. */
   isOffered(task: string): boolean {
-    return this.#routes.task(task)?.state === 'ready' && !this.#withdrawn.has(task)
+    const route = this.#routes.task(task)
+    if (route?.isFailing && !this.#routes.ready(route.service).includes(route)) return false
+    return route?.state === 'ready' && !this.#withdrawn.has(task)
   }
 
   #candidates(service: string, nowMs: number, tried: ReadonlySet<string> | undefined): readonly TaskRoute[] {

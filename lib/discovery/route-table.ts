@@ -51,7 +51,7 @@ export class RouteTable {
 
   /** The tasks of a service that may get new connections. */
   ready(service: string): readonly TaskRoute[] {
-    const ready = this.#ready.get(service) ?? this.tasksOf(service).filter(({ state }) => state === 'ready')
+    const ready = this.#ready.get(service) ?? preferHealthy(this.tasksOf(service).filter(({ state }) => state === 'ready'))
     if (ready.length > 0) this.#ready.set(service, ready)
     return ready
   }
@@ -71,4 +71,10 @@ export class RouteTable {
     siblings?.delete(id)
     if (siblings?.size === 0) this.#tasksByService.delete(task.service)
   }
+}
+
+/** If every task fails its probes, the check may be at fault, so all stay in use. */
+function preferHealthy(tasks: readonly TaskRoute[]): readonly TaskRoute[] {
+  const healthy = tasks.filter(({ isFailing }) => !isFailing)
+  return healthy.length > 0 ? healthy : tasks
 }

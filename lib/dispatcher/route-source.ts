@@ -1,5 +1,7 @@
 /** Derives the routes from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
+
 import { isDeepStrictEqual } from 'node:util'
+import { isFailing } from '../model/health.js'
 import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'
@@ -87,7 +89,14 @@ function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
 function taskRouteOf(view: View, task: Task): TaskRoute | undefined {
   const node = task.node === undefined ? undefined : view.node(task.node)
   if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
-  return { id: taskId(task), service: task.service, node: node.id, address: node.address, state: stateOf(task) }
+  return {
+    id: taskId(task),
+    service: task.service,
+    node: node.id,
+    address: node.address,
+    state: stateOf(task),
+    ...(isFailing(task) && { isFailing: true }),
+  }
 }
 
 function stateOf(task: Task): TaskRoute['state'] {

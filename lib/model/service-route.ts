@@ -19,6 +19,8 @@ export interface TaskRoute {
   readonly address: string
   /** Only a `ready` task gets new connections. */
   readonly state: 'starting' | 'ready' | 'draining'
+  /** The task's last health probe failed, so it is used only while no task of its service is healthy. */
+  readonly isFailing?: boolean
 }
 
 export interface RouteUpdate {
