@@ -1,5 +1,7 @@
 /** One-off jobs run once and are then removed: those of `jobs.run`, `skein service run` and `preDeploy`. */
-import type { ServiceSpec } from './service.js'
+
+import type { Service, ServiceSpec } from './service.js'
+import { fillLabels, fillTask, fillTemplates } from './task-templates.js'
 
 /** Marks a job that the leader removes some time after its end, in case its caller has gone. */
 export const oneOffLabel = 'skein.one-off'
@@ -12,16 +14,18 @@ export function isOneOff({ mode, labels = {} }: ServiceSpec): boolean {
 }
 
 /**
- * A job that runs `command` in a service's surroundings. It has no ports, aliases or health check, so it receives none of the
+ * A job that runs `command` in a service's surroundings. It has no ports, names or health check, so it receives none of the
  * service's traffic. It reserves nothing, so it also runs when the replicas fill the cluster.
  */
 export function oneOffSpec(
-  { name, task, placement }: ServiceSpec,
+  { id, spec: { name, labels = {}, task, placement } }: Pick<Service, 'id' | 'spec'>,
   command: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): ServiceSpec {
-  const { health: _health, resources, container, ...kept } = task
-  const { aliases: _aliases, ...settings } = container ?? {}
+  // Templates refer to the service and not to the job. A volume named after the service would otherwise be a new, empty one.
+  const fill = (text: string): string => fillTemplates(fillLabels(text, labels), { 'Service.ID': id, 'Service.Name': name })
+  const { health: _health, resources, container, ...kept } = fillTask({ ...task, env: { ...task.env, ...env } }, fill)
+  const { aliases: _aliases, hostname: _hostname, ...settings } = container ?? {}
   return {
     name,
     mode: { job: { completions: 1 } },
@@ -30,7 +34,6 @@ export function oneOffSpec(
     task: {
       ...kept,
       command,
-      env: { ...task.env, ...env },
       ...(container && { container: settings }),
       ...(resources?.limit && { resources: { limit: resources.limit } }),
       ...(task.image !== undefined && { health: { disabled: true } }),

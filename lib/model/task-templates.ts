@@ -63,7 +63,7 @@ export function unknownTemplates(text: string): readonly string[] {
 }
 
 /** Applies `fill` to every text of the task that may hold templates. */
-export function fillTask(task: TaskSpec, fill: (text: string) => string): TaskSpec {
+export function fillTask<T extends Pick<TaskSpec, 'env' | 'mounts' | 'container'>>(task: T, fill: (text: string) => string): T {
   const { env, mounts, container } = task
   return {
     ...task,

@@ -9,7 +9,7 @@ t.test('converge closes its watch, even with a change in flight', async (t) => {
     call: async (verb: string) =>
       verb === 'services.get'
         ? { id: 's', name: 'web', desired: 1, specVersion: 1 }
-        : { items: [{ name: 'web.1', slot: 1, exhausted: true, specVersion: 1 }] },
+        : { items: [{ name: 'web.1', slot: 1, why: '', exhausted: true, specVersion: 1 }] },
     async *stream() {
       try {
         for (;;) yield { type: 'mark' }
@@ -23,7 +23,7 @@ t.test('converge closes its watch, even with a change in flight', async (t) => {
 })
 
 t.test('a replica on a down node does not count as running', async (t) => {
-  const task = { name: 'web.1', slot: 1, specVersion: 1, current: true, observed: 'running', desired: 'running' }
+  const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, observed: 'running', desired: 'running' }
   for (const away of [false, true]) {
     const caller = {
       call: async (verb: string) =>
@@ -37,7 +37,16 @@ t.test('a replica on a down node does not count as running', async (t) => {
 })
 
 t.test('a stale answer does not count as convergence', async (t) => {
-  const task = { name: 'web.1', slot: 1, specVersion: 1, current: true, observed: 'running', desired: 'running', away: false }
+  const task = {
+    name: 'web.1',
+    slot: 1,
+    why: '',
+    specVersion: 1,
+    current: true,
+    observed: 'running',
+    desired: 'running',
+    away: false,
+  }
   for (const stale of [false, true]) {
     const caller = {
       call: async (verb: string) =>
@@ -125,7 +134,7 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
 })
 
 t.test('a task that came back with its node counts, though its replacement has ended', async (t) => {
-  const task = { name: 'web.1', slot: 1, specVersion: 1, current: true, away: false }
+  const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, away: false }
   const items = [
     { ...task, generation: 1, observed: 'running', desired: 'running' },
     { ...task, generation: 2, observed: 'shutdown', desired: 'shutdown' },

@@ -58,6 +58,12 @@ await t.test('a cycle is named, and a diamond is not a cycle', async (t) => {
 
 await t.test("a one-off job receives none of its service's traffic", async (t) => {
   const task = { image: 'app', container: { user: 'app', aliases: { default: ['web'] } }, health: { tcp: {} } }
-  const job = newServiceSpec(oneOffSpec({ name: 'web', task, ports: [80] }, ['migrate']))
+  const job = newServiceSpec(oneOffSpec({ id: 'id', spec: { name: 'web', task, ports: [80] } }, ['migrate']))
   t.same([job.ports, job.task.container, job.task.health], [undefined, { user: 'app' }, { disabled: true }])
+})
+
+await t.test('a one-off job mounts the volume that is named after its service', async (t) => {
+  const mounts = [{ type: 'volume', source: '{{.Service.Name}}-{{.Task.Slot}}', target: '/data' }] as const
+  const { task } = oneOffSpec({ id: 'id', spec: { name: 'db', task: { image: 'db', mounts } } }, ['migrate'])
+  t.has(task.mounts, [{ source: 'db-{{.Task.Slot}}' }])
 })

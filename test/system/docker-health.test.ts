@@ -32,8 +32,8 @@ await t.test("the spec's check replaces the image's, and reaches the container's
 
 await t.test("a one-off job runs in the service's image", async (t) => {
   const events = []
-  const { spec } = await peer.services.get('web')
-  for await (const event of peer.jobs.run(oneOffSpec(spec, ['sh', '-c', 'echo $SKEIN_PAYLOAD; exit 5']), { payload: 'in' }))
+  const service = await peer.services.get('web')
+  for await (const event of peer.jobs.run(oneOffSpec(service, ['sh', '-c', 'echo $SKEIN_PAYLOAD; exit 5']), { payload: 'in' }))
     events.push(event)
   t.has(events, [{ text: 'in' }, { exitCode: 5 }])
 })

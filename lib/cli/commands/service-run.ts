@@ -28,8 +28,8 @@ export function addServiceRun(service: Command, act: Act): void {
 async function runOnce(session: Session, ref: string, command: readonly string[], { env }: RunFlags): Promise<ExitCode> {
   const { output, world, signal } = session
   const { services, jobs } = await session.cluster()
-  const { spec } = await services.get(ref, session.call)
-  const run = await jobs.run(oneOffSpec(spec, command, env), session.call)
+  const service = await services.get(ref, session.call)
+  const run = await jobs.run(oneOffSpec(service, command, env), session.call)
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
   const printer = new LogPrinter(world)

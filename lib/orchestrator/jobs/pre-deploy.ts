@@ -68,7 +68,7 @@ function creation(view: View, service: Service, { command, env, timeoutMs = time
   if (namesake !== undefined || [...view.tasksOfService(id)].length > 0) return { state: 'wait', reason, isStuck: true }
   const labels = { [preDeployLabels.service]: service.id, [preDeployLabels.timeoutMs]: String(timeoutMs) }
   try {
-    const { spec } = resolveServiceSpec({ ...oneOffSpec(service.spec, command, env), name, labels }, idsIn(view))
+    const { spec } = resolveServiceSpec({ ...oneOffSpec(service, command, env), name, labels }, idsIn(view))
     return { state: 'wait', reason, ops: [{ op: 'service.create', id, spec }] }
   } catch (error) {
     return { state: 'failed', reason: `the pre-deploy task cannot be created: ${messageOf(error)}` }
