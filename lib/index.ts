@@ -5,6 +5,20 @@
  * @module
  */
 
+export type {
+  Claimant,
+  CronOptions,
+  Duties,
+  Duty,
+  DutyRun,
+  LeaseOptions,
+  Lock,
+  LockOptions,
+  Locks,
+  Registration,
+  ScheduledTurn,
+  Turn,
+} from './api/duty-types.js'
 export type { ClusterEvent, EventOptions } from './api/event-types.js'
 export type {
   BackupOptions,

@@ -28,6 +28,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   store: ['base', 'model', 'wire', 'storage', 'raft/runner'],
   backup: ['base', 'model', 'wire', 'security', 'store'],
   api: ['base', 'images', 'model', 'wire', 'security', 'drivers', 'overlay/transport'],
+  coordination: ['base', 'model', 'api'],
   scheduler: ['base', 'model', 'store'],
   orchestrator: ['base', 'model', 'store', 'scheduler'],
   dispatcher: ['base', 'model', 'store', 'api', 'overlay/transport'],

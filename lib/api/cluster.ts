@@ -9,6 +9,7 @@ import { backup } from './backup.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
+import type { Coordination } from './duty-types.js'
 import { events } from './events.js'
 import { follow } from './follow.js'
 import { jobsOver } from './jobs.js'
@@ -33,7 +34,7 @@ import type {
 const updateTriesMax = 10
 
 /** Builds the public `Cluster` object on top of a `ControlCaller`. */
-export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: ProcessLease): Cluster {
+export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: ProcessLease): Omit<Cluster, keyof Coordination> {
   // Parameters are validated here too, because a manager's local calls skip the validation on links. The function is async so
   // that invalid input rejects instead of throwing.
   const call = async <V extends Verb>(

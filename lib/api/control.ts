@@ -10,6 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
+import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
 import { keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
@@ -33,7 +34,7 @@ import type {
 } from './types.js'
 
 /** verb → [parameters, result]. */
-export interface ControlVerbs extends StateVerbs {
+export interface ControlVerbs extends StateVerbs, LeaseVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
   /** Returns the new join string. Existing members are not affected. */
@@ -110,6 +111,8 @@ export interface ControlStreams {
   logs: [LogRequest, LogLine]
   'tasks.exec': [{ readonly ref: string; readonly request: TaskRequest }, TaskAnswer]
   'tasks.stats': [{ readonly ref: string }, TaskAnswer]
+  /** The grants of a lease, from the leader. If the stream breaks, the leader checks whether the holder has died. */
+  lease: [{ readonly lease: string }, Grant]
   /** The chunks of the backup file, encrypted with this key. Managers below level 2 throw ERR_SKEIN_UNKNOWN_METHOD. */
   backup: [PassphraseKey, Uint8Array]
 }
@@ -155,6 +158,7 @@ export interface ControlCaller {
 export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'status',
   'ca.show',
+  'duties.list',
   'nodes.list',
   'nodes.get',
   'services.get',
@@ -214,6 +218,7 @@ const labelChanges = mapOf(v.string(), v.nullable(v.string()))
 const newPayload = v.strictObject({ name: v.string(), data: bytes, labels })
 
 const verbSchemas = {
+  ...leaseSchemas,
   status: nothing,
   invite: v.strictObject({ role: v.picklist(['manager', 'worker']) }),
   'tokens.rotate': v.strictObject({ role: v.picklist(['manager', 'worker']) }),
@@ -260,6 +265,7 @@ const verbSchemas = {
 } as const satisfies Record<Verb, v.GenericSchema>
 
 const streamSchemas = {
+  lease: byLease,
   watch: v.strictObject({
     kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
     prefix: v.optional(key),

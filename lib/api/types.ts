@@ -10,6 +10,7 @@ import type { Availability, NodeDescription, NodeRole, NodeState } from '../mode
 import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
+import type { Coordination } from './duty-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
@@ -565,7 +566,7 @@ export interface BackupOptions {
 }
 
 /** The cluster, from any peer or client; followers forward to the leader. */
-export interface Cluster extends Topics {
+export interface Cluster extends Topics, Coordination {
   readonly services: Services
   readonly tasks: Tasks
   readonly jobs: Jobs

@@ -1,4 +1,5 @@
 /** Builds the initial tables of a new cluster from the rows of a backup. Pure, except for generating ids. */
+
 import { SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
@@ -8,6 +9,7 @@ import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.j
 import type { Op } from '../model/command.js'
 import type { Node } from '../model/node.js'
 import { restoredNodeMessage } from '../model/restored-node.js'
+import { raisedFenceBase } from '../store/fences.js'
 import { applyCommand, brokenInvariants, refusalOf, Tables } from '../store/index.js'
 import type { Row } from '../store/rows.js'
 import type { BackupHead } from './head.js'
@@ -72,6 +74,8 @@ export class FoundedTables {
    */
   finish(file: string): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
+    const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
+    tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     const ops = foundingOps(this.#settings, this.#nodes, this.#founder)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)

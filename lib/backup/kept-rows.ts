@@ -10,7 +10,7 @@ import { type Row, splitKey } from '../store/rows.js'
 
 /**
  * Yields services with their current spec, keys, secrets, configs, networks, settings, and node labels and availability. Tasks,
- * certificates, tokens, roots and answered requests only apply to the old cluster and are dropped.
+ * certificates, tokens, roots, leases and answered requests only apply to the old cluster and are dropped.
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param openSecret Returns a secret's plaintext. The backup is sealed with its own key.
  */
@@ -57,6 +57,11 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
         yield row
         break
       case 'counters':
+        if (row.record.fenceBase !== undefined) yield { ...row, record: { ...row.record, nextHandle: 1, requests: 0 } }
+        break
+      case 'lease':
+      case 'claim':
+      case 'duty':
       case 'event':
       case 'task':
       case 'request':

@@ -16,3 +16,10 @@ export function abortable<T>(work: Promise<T>, signal: AbortSignal, what: string
     work.finally(settled).then(resolve, reject)
   })
 }
+
+/** Calls `act` when the signal aborts, or at once if it has. Returns a function that unsubscribes. */
+export function whenAborted(signal: AbortSignal | undefined, act: () => void): () => void {
+  if (signal?.aborted) act()
+  else signal?.addEventListener('abort', act, { once: true })
+  return () => signal?.removeEventListener('abort', act)
+}

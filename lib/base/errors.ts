@@ -73,6 +73,8 @@ export interface ErrorDetail {
   ERR_SKEIN_UNKNOWN_METHOD: { readonly method: string }
   /** The worker's session is unknown or expired; register again. */
   ERR_SKEIN_SESSION_INVALID: { readonly node: string }
+  /** The process could not renew its lease, so its locks and turns have ended. This is the `reason` of their signals. */
+  ERR_SKEIN_LEASE_LOST: { readonly leaseMs: number }
   /** No driver of this name on the peer. */
   ERR_SKEIN_NO_DRIVER: { readonly driver: string; readonly available: readonly string[] }
   /** The driver could not prepare or start the task: the task becomes `rejected` or `failed` with this reason. */

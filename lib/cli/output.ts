@@ -93,6 +93,7 @@ export class Output {
 }
 
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return String(value)
   const bytes = this[key] // `Buffer.toJSON` has already turned `value` into a list of numbers
   return bytes instanceof Uint8Array ? bytesAsJson(bytes) : value
 }

@@ -4,6 +4,7 @@ import { addBackupCommands } from './commands/backup.js'
 import { addClusterCommands } from './commands/cluster.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
+import { addDutyCommands } from './commands/duty.js'
 import { addEventsCommand } from './commands/events.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLevelCommands } from './commands/level.js'
@@ -46,6 +47,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addKvCommands(program, act)
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)
+  addDutyCommands(program, act)
   addSecurityCommands(program, act)
   addBackupCommands(program, act)
   addRaftCommands(program, act)

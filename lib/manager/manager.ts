@@ -26,6 +26,7 @@ import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
+import { LeaseKeeper } from './leases/lease-keeper.js'
 import { type DepartureWorld, handOver, leaveForGood } from './members/departure.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
@@ -61,6 +62,7 @@ export class Manager {
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
   #reconciler: Reconciler | undefined
+  #leaseKeeper: LeaseKeeper | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
   #changed: Deferred<void> = deferred()
@@ -424,6 +426,7 @@ export class Manager {
     })
     this.#dispatcher = dispatcher
     this.#reconciler = reconciler
+    this.#leaseKeeper = new LeaseKeeper({ store: this.store, clock, dial: this.#o.dial, confirm: () => this.#confirm(term) })
     const roles = new RoleKeeper({
       clock,
       store: this.store,
@@ -445,6 +448,7 @@ export class Manager {
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
       ...voters,
+      this.#leaseKeeper,
       { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]
   }
@@ -510,6 +514,12 @@ export class Manager {
       clock: o.clock,
       store: this.store,
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
+      electionMs: o.electionTicks * o.tickMs,
+      dial: o.dial,
+      leaseKeeper: () => {
+        if (this.leading && this.#leaseKeeper !== undefined) return this.#leaseKeeper
+        throw this.#notLeader()
+      },
       status: () => this.status(),
       leading: () => this.leading,
       term: () => this.term,

@@ -2,6 +2,7 @@ import type { Access, NodeCertificate } from './access.js'
 import type { ClusterSettings } from './cluster.js'
 import type { EventFacts } from './event.js'
 import type { KvOp } from './kv.js'
+import type { LeaseOp } from './lease.js'
 import type { EngineNetwork } from './network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from './node.js'
 import type { Ensured, ServiceSpec } from './service.js'
@@ -28,6 +29,7 @@ export interface StoreCommand {
 }
 
 export type Op =
+  | LeaseOp
   | {
       readonly op: 'cluster.found'
       readonly id: string

@@ -7,6 +7,7 @@ import type { Call, Cluster, Endpoints, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { messageOf, SkeinError } from '../base/errors.js'
+import { Coordinator } from '../coordination/index.js'
 import { Ingress } from '../ingress/index.js'
 import type { Manager } from '../manager/index.js'
 import type { NodeRole } from '../model/node.js'
@@ -49,6 +50,7 @@ import {
 import { datagramMetrics, openDatagrams } from './membership/datagrams.js'
 import { PeerGossip } from './membership/peer-gossip.js'
 import { PeerMembership } from './membership/peer-membership.js'
+import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { askedJoin, askedPassphrase, type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
 import { type Part, Parts, startFailure, throwIfStopping } from './parts.js'
 import { RoleChange } from './role-change.js'
@@ -106,7 +108,8 @@ class RunningPeer implements Peer {
       managers: () => this.#managerAddresses(),
     }),
   )
-  readonly #api: Cluster
+  readonly #api: ReturnType<typeof clusterOver>
+  readonly #coordinator: Coordinator
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#api` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
   readonly #comingIn = new ComingIn()
@@ -152,6 +155,15 @@ class RunningPeer implements Peer {
     const relay = new LinkCaller({ clock, random, stopping, choice })
     this.#relay = relay
     const caller = new OwnCaller({ clock, manager: () => this.#usableManager, relay, stopping })
+    this.#coordinator = new Coordinator({
+      caller,
+      clock,
+      random,
+      logger: options.logger,
+      self: () => this.#known(),
+      detour: () => (this.#usableManager === undefined ? undefined : relay),
+      isRefused: () => isRefusedByManagers(this.id, this.#managerAddresses(), network.triage ?? tcpTriage(clock)),
+    })
     this.#api = clusterOver(caller, this.#clock)
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
@@ -235,6 +247,21 @@ class RunningPeer implements Peer {
   }
   get events() {
     return this.#api.events
+  }
+  get locks() {
+    return this.#coordinator.api.locks
+  }
+  get duties() {
+    return this.#coordinator.api.duties
+  }
+  get singleton() {
+    return this.#coordinator.api.singleton
+  }
+  get cron() {
+    return this.#coordinator.api.cron
+  }
+  get onLeader() {
+    return this.#coordinator.onLeader
   }
   get watch() {
     return this.#api.watch
@@ -374,6 +401,9 @@ class RunningPeer implements Peer {
     })
     startupWatch.watch(this.#thePool())
     this.#startupWatch = startupWatch
+    this.#thePool().observe((event) => {
+      if (event.type === 'down' && managers().some(({ node }) => node === event.node)) this.#coordinator.managerLost()
+    })
     void startupWatch.over.then((error) => (this.#usableSinceMs === undefined ? undefined : this.#fail(error)))
     // If a handler throws unexpectedly the link pool stops, and the peer has to stop with it.
     void this.#thePool().ended.then((error) => {
@@ -574,7 +604,10 @@ class RunningPeer implements Peer {
           tookPart: () => this.#tookPart(),
           learn: (news) => this.#keyWork?.learn(news),
           levelIs: (level) => this.#identity.levelIs(level),
-          leaderChanged: (leader, term) => this.#events.tell('leader', { leader, term }),
+          leaderChanged: (leader, term) => {
+            this.#coordinator.leadsIn(leader === this.id ? term : undefined)
+            this.#events.tell('leader', { leader, term })
+          },
           unheard: () => this.#keyWork?.renew(),
           askTask: taskAsker(this.id, () => this.#agent, this.#thePool(), this.#clock),
           localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
@@ -709,6 +742,8 @@ class RunningPeer implements Peer {
       await drainNode({ node, nodes, clock: this.#clock, logger: this.#o.logger, timeoutMs, draining, deserted })
     }
     this.#ingress?.announceStop(Math.max(0, untilMs - this.#clock.now()))
+    // Locks and duties are handed over first, while this peer can still make calls.
+    await this.#coordinator.stop(deserted)
     this.#agent?.announceStop()
     this.#stopping.abort()
     if (this.#onAbort !== undefined) this.#o.signal?.removeEventListener('abort', this.#onAbort)

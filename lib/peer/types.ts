@@ -1,3 +1,4 @@
+import type { LeaseOptions, Registration, Turn } from '../api/duty-types.js'
 import type { Cluster, Endpoints, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import type { NodeRole } from '../model/node.js'
@@ -39,6 +40,11 @@ export interface Peer extends Cluster, AsyncDisposable {
   readonly ended: Promise<unknown>
   /** This peer's local view of service endpoints. Reading it makes no network call. */
   readonly endpoints: Endpoints
+  /**
+   * Runs `work` while this peer is the Raft leader. The signal aborts before any other peer's leader work can begin.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
+   */
+  onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /** Stops the local tasks, hands over leadership and closes everything. Idempotent. */
   stop(o?: StopOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */

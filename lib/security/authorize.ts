@@ -45,6 +45,15 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.services.ensure': everybody,
 
   // Coordinating.
+  'control.lease': everybody,
+  'control.leases.open': everybody,
+  'control.leases.renew': everybody,
+  'control.leases.close': everybody,
+  'control.claims.ask': everybody,
+  'control.claims.drop': everybody,
+  'control.runs.start': everybody,
+  'control.runs.end': everybody,
+  'control.duties.list': everybody,
   'control.kv.get': everybody,
   'control.kv.read': everybody,
   'control.kv.transaction': everybody,

@@ -9,6 +9,7 @@ import { levelOf } from '../model/level.js'
 import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
 import { markPreDeployed, startJob } from './apply-job.js'
 import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
+import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './apply-lease.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
   certifyNode,
@@ -23,6 +24,7 @@ import {
 import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
 import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
+import { endRun, startRun } from './apply-run.js'
 import { createService, noteEnsured, removeService, restartService, updateService, writeService } from './apply-service.js'
 import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
 import { adoptVolume, forgetVolume } from './apply-volume.js'
@@ -36,7 +38,10 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'cluster.settings': setClusterSettings,
   'cluster.access': setAccess,
   'cluster.level': raiseLevel,
-  'cluster.recover': keepOneManager,
+  'cluster.recover': (draft, op) => {
+    keepOneManager(draft, op)
+    recoverLeases(draft)
+  },
   'node.create': createNode,
   'node.update': updateNode,
   'node.desire': desireRole,
@@ -69,6 +74,12 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'config.create': createConfig,
   'config.update': updateConfig,
   'config.remove': removeConfig,
+  'lease.open': openLease,
+  'lease.end': endLease,
+  'claim.ask': askClaim,
+  'claim.drop': dropClaim,
+  'run.start': startRun,
+  'run.end': endRun,
   'network.create': createNetwork,
   'network.remove': removeNetwork,
   'service.ensured': noteEnsured,

@@ -1,4 +1,5 @@
 /** Encodes and decodes log entries. Decoding is strict, because all replicas must refuse the same entries. */
+
 import { SkeinError } from '../base/errors.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import type { Op, StoreCommand } from '../model/command.js'
@@ -27,6 +28,7 @@ import {
   string,
   tagged,
 } from '../wire/decode.js'
+import { leaseOpReaders } from './lease-codec.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
@@ -87,6 +89,7 @@ const access = object({
 })
 
 const opReader = tagged('op', {
+  ...leaseOpReaders,
   'cluster.found': object({ id: string, access, settings }),
   'cluster.settings': object({ settings }),
   'cluster.access': object({ access, ifVersion: natural }),

@@ -20,6 +20,7 @@ import { type Task, taskStates } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import { anything, array, badMessage, boolean, bytes, integer, natural, number, oneOf, string } from '../wire/decode.js'
 import { count, counts, type Form, fields, free, labels, list, listOr, maybe, openFields, plain, text, texts } from './forms.js'
+import { leaseForms } from './lease-codec.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, rowKinds } from './rows.js'
 import type { KeyValue } from './view.js'
 
@@ -51,7 +52,7 @@ const userSpec = plain<ServiceSpec>((value, path) => {
   throw badMessage(path, 'a service spec', value)
 })
 
-const countersForm = fields<Counters>({ nextHandle: count, requests: count })
+const countersForm = openFields<Counters>({ nextHandle: count, requests: count })
 
 const rootForm = fields<Root>({
   certificate: plain(bytes),
@@ -277,6 +278,7 @@ const requestForm = fields<AnsweredRequest>({ id: text, outcome: outcomeForm })
 
 const forms: { readonly [Kind in Row['kind']]: Form<NonNullable<Extract<Row, { kind: Kind }>['record']>> } = {
   counters: countersForm,
+  ...leaseForms,
   cluster: clusterForm,
   node: nodeForm,
   service: serviceForm,

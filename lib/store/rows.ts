@@ -11,6 +11,7 @@ import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
+import type { LeaseRow } from './lease-tables.js'
 import type { KeyValue } from './view.js'
 
 export interface Counters {
@@ -18,6 +19,8 @@ export interface Counters {
   readonly nextHandle: number
   /** The number of outcomes recorded so far. The next outcome goes to ring position `requests mod requestsKept`. */
   readonly requests: number
+  /** Added to the log index to make a fence. Absent until a recovery or a restore. See `fences.ts`. */
+  readonly fenceBase?: number
 }
 
 /** A recently applied command and its outcome. */
@@ -28,6 +31,7 @@ export interface AnsweredRequest {
 
 /** `record` is undefined where there is no such row. */
 export type Row =
+  | LeaseRow
   | { readonly kind: 'counters'; readonly key: ''; readonly record: Counters | undefined }
   | { readonly kind: 'cluster'; readonly key: ''; readonly record: Cluster | undefined }
   | { readonly kind: 'node'; readonly key: string; readonly record: Node | undefined }
@@ -69,6 +73,9 @@ export const rowKinds: readonly RowKind[] = [
   'registry',
   'volume',
   'event',
+  'lease',
+  'claim',
+  'duty',
 ]
 
 export function specKey(service: string, specVersion: number): string {

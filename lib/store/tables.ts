@@ -15,6 +15,7 @@ import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
 import { EventTable } from './event-table.js'
 import { KeyLifetimes } from './key-lifetimes.js'
+import { LeaseTables } from './lease-tables.js'
 import { NamedTable } from './named-table.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, slotKey, specKey, splitKey } from './rows.js'
 import { SortedTable } from './sorted-table.js'
@@ -27,6 +28,7 @@ export const requestsKept = 32_768
 export class Tables implements View {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
+  readonly leases = new LeaseTables()
   #counters: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
   #cluster: Cluster | undefined
   readonly #nodes = new NamedTable<Node>(({ name }) => name)
@@ -233,6 +235,10 @@ export class Tables implements View {
         return { kind, key: text, record: this.#configs.get(text) }
       case 'network':
         return { kind, key: text, record: this.#networks.get(text) }
+      case 'lease':
+      case 'claim':
+      case 'duty':
+        return this.leases.read(kind, text)
       default:
         return unreachable(kind)
     }
@@ -289,6 +295,11 @@ export class Tables implements View {
       case 'network':
         put(this.#networks, row.key, row.record)
         break
+      case 'lease':
+      case 'claim':
+      case 'duty':
+        this.leases.write(row)
+        break
       default:
         unreachable(row)
     }
@@ -299,7 +310,7 @@ export class Tables implements View {
    * they are read from a copy-on-write iterator instead of a copy.
    */
   rows(): Generator<Row> {
-    return joined([...this.#rowsBeforeKeys()], this.#kv.values(), [...this.#rowsBehindKeys()])
+    return joined([...this.#rowsBeforeKeys()], this.#kv.values(), [...this.#rowsBehindKeys(), ...this.leases.rows()])
   }
 
   *#rowsBeforeKeys(): Generator<Row> {

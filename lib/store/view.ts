@@ -10,6 +10,7 @@ import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
 import type { EventTable } from './event-table.js'
+import type { LeaseView } from './lease-tables.js'
 
 /** A replicated key with its value. */
 export interface KeyValue {
@@ -30,6 +31,8 @@ export interface View {
   /** Raft index of the last applied entry. */
   readonly version: number
   readonly cluster: Cluster | undefined
+  readonly counters: { readonly fenceBase?: number }
+  readonly leases: LeaseView
   /** The outcome of this request, if it is among the last `requestsKept`. */
   outcomeOf(requestId: string): Outcome | undefined
   node(id: string): Node | undefined

@@ -173,6 +173,10 @@ export function fakeCluster(state: FakeState): Cluster {
     yield* state.logLines?.() ?? state.logs
   }
   return {
+    locks: { acquire: needsPeers, list: needsPeers },
+    duties: { list: needsPeers },
+    singleton: needsPeers,
+    cron: needsPeers,
     async *backup({ passphrase }) {
       heard('backup', passphrase)
       yield* state.backup

@@ -168,6 +168,10 @@ export class ControlServer implements ControlCaller {
   ): AsyncIterable<ControlStreams[V][1]> {
     if (verb === 'watch')
       return watch(this.#world, params as ControlStreams['watch'][0], signal) as AsyncIterable<ControlStreams[V][1]>
+    if (verb === 'lease')
+      return this.#world.leaseKeeper().follow((params as ControlStreams['lease'][0]).lease, signal) as AsyncIterable<
+        ControlStreams[V][1]
+      >
     if (verb === 'backup')
       return backup(this.#world, params as ControlStreams['backup'][0], signal) as AsyncIterable<ControlStreams[V][1]>
     if (verb === 'tasks.exec' || verb === 'tasks.stats')

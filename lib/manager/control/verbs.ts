@@ -1,9 +1,11 @@
 /** The handler of every control verb, collected from one file per noun. */
+
 import type { Verb } from '../../api/control.js'
 import { clusterVerbs } from './cluster-verbs.js'
 import { ensureVerb } from './ensure-verb.js'
 import { eventVerbs } from './event-verbs.js'
 import { kvVerbs } from './kv-verbs.js'
+import { leaseVerbs } from './lease-verbs.js'
 import { networkVerbs } from './network-verbs.js'
 import { nodeVerbs } from './node-verbs.js'
 import { payloadVerbs } from './payload-verbs.js'
@@ -34,6 +36,7 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     ...ensureVerb(world, submit, servicesOver),
     ...topicVerbs(world),
     ...eventVerbs(view),
+    ...leaseVerbs(world, { submit }),
     ...taskVerbs(view, world),
     ...payloadVerbs({
       open: (secret) => world.openSecret(secret),

@@ -9,9 +9,10 @@ import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
+import type { LeaseWorld } from './lease-verbs.js'
 import type { LiveFacts } from './present.js'
 
-export interface ControlWorld extends LiveFacts {
+export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
   /** How long a call waits for a leader before it fails. Covers several elections. */

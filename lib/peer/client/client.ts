@@ -1,6 +1,9 @@
 import { refuseUnknown, sharedOptions } from '../../api/call-options.js'
 import { clusterOver } from '../../api/cluster.js'
 import { LinkCaller } from '../../api/link-caller.js'
+import { makeId } from '../../base/ids.js'
+import { Coordinator } from '../../coordination/index.js'
+import { stderrLogger } from '../logger.js'
 import { systemClock, systemRandom } from '../machine/system-world.js'
 import type { Client } from '../types.js'
 import { ClientLinks } from './client-links.js'
@@ -18,9 +21,19 @@ import { ManagerChoice } from './manager-choice.js'
 export async function connect(url: string, o: { readonly signal?: AbortSignal } = {}): Promise<Client> {
   refuseUnknown('connect', o, ['signal'], sharedOptions)
   const links = new ClientLinks(url)
+  const choice = new ManagerChoice(links)
+  const caller = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const self = { node: `client-${makeId(systemRandom)}` }
+  const coordinator = new Coordinator({
+    caller,
+    clock: systemClock,
+    random: systemRandom,
+    logger: stderrLogger(),
+    self: () => self,
+  })
   const stop = (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
-    return links.stop()
+    return coordinator.stop().then(() => links.stop())
   }
   o.signal?.addEventListener('abort', stop, { once: true })
   try {
@@ -29,7 +42,5 @@ export async function connect(url: string, o: { readonly signal?: AbortSignal } 
     await stop()
     throw error
   }
-  const choice = new ManagerChoice(links)
-  const caller = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
-  return { ...clusterOver(caller, systemClock), stop, [Symbol.asyncDispose]: stop }
+  return { ...clusterOver(caller, systemClock), ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
 }

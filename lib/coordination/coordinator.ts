@@ -1,0 +1,157 @@
+/** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
+import { headOf, refuseUnknown } from '../api/call-options.js'
+import type { CallHead } from '../api/control.js'
+import type { Coordination, Duty, LeaseOptions, Registration, Turn } from '../api/duty-types.js'
+import type { Call, List } from '../api/types.js'
+import { abortable } from '../base/abort.js'
+import { SkeinError } from '../base/errors.js'
+import { pause } from '../base/pause.js'
+import { leaderDuty } from '../model/lease.js'
+import { defaultTerms, labelOf, leaderTerms, termsOf, timetableOf, unexpected } from './duty-options.js'
+import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
+import { LeasePool } from './lease-pool.js'
+import { acquireLock } from './lock.js'
+import { holdForSchedule } from './schedule.js'
+import type { HolderWorld } from './world.js'
+
+/** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
+const farewellMs = 1_000
+
+export class Coordinator {
+  readonly #world: HolderWorld
+  readonly #pool: LeasePool
+  /** Includes withdrawn offers until they are released. */
+  readonly #runners = new Set<DutyRunner>()
+  readonly #named = new Map<string, DutyRunner>()
+  readonly #leaderWork = new Set<DutyRunner>()
+  #leadingTerm: number | undefined
+  #stopped: Promise<void> | undefined
+
+  constructor(world: HolderWorld) {
+    this.#world = world
+    this.#pool = new LeasePool(world)
+  }
+
+  readonly api: Coordination = {
+    locks: {
+      acquire: async (name, o) => {
+        this.#refuseTaken(labelOf('lock', name), name)
+        return await acquireLock(this.#world, this.#pool, name, o)
+      },
+      list: (o) => this.#list('locks.list', { only: 'lock' }, o),
+    },
+    duties: { list: (o) => this.#list('duties.list', {}, o) },
+    singleton: (name, work, o) => {
+      const label = labelOf('singleton', name)
+      refuseUnknown(label, o, ['leaseMs'])
+      return this.#register(work, {
+        label,
+        wanted: { name, kind: 'singleton' },
+        terms: termsOf(label, o),
+        hold: holdForWork(work),
+      })
+    },
+    cron: (name, expression, work, o) => {
+      const [label, { clock }] = [labelOf('schedule', name), this.#world]
+      refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs'])
+      const timetable = timetableOf(label, expression, o, clock.wallMs())
+      const hold = holdForSchedule(timetable, work, clock.now())
+      return this.#register(work, { label, wanted: { name, kind: 'schedule', timetable }, terms: termsOf(label, o), hold })
+    },
+  }
+
+  readonly onLeader = (work: (turn: Turn) => unknown, o?: LeaseOptions): Registration => {
+    const label = 'onLeader'
+    refuseUnknown(label, o, ['leaseMs'])
+    const terms = termsOf(label, o, leaderTerms)
+    return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })
+  }
+
+  /** @param term The Raft term in which this peer leads, or undefined if it does not lead. */
+  leadsIn(term: number | undefined): void {
+    if (term === this.#leadingTerm || this.#stopped !== undefined) return
+    this.#leadingTerm = term
+    for (const runner of this.#leaderWork) {
+      void runner.stop('this peer no longer leads')
+      if (term !== undefined) runner.start()
+    }
+  }
+
+  /** Reports a lost link to a manager. Only the leader needs this, because its own leases use no link that could break. */
+  managerLost(): void {
+    if (this.#leadingTerm !== undefined) this.#pool.connectionBroke()
+  }
+
+  /** A lease that stays open until the process stops. If its signal aborts, the next call opens a new lease. */
+  async processLease({ signal }: Pick<CallHead, 'signal'> = {}): Promise<{ readonly id: string; readonly signal: AbortSignal }> {
+    for (;;) {
+      const opened = this.#pool.get(defaultTerms, 'pinned')
+      const lease = await (signal === undefined ? opened : abortable(opened, signal, 'lease'))
+      if (lease.isLive()) return lease
+    }
+  }
+
+  /**
+   * Aborts all work, waits for it to settle, then ends the leases. Never rejects. Idempotent.
+   * @param deserted Aborts when too few managers remain to answer.
+   */
+  stop(deserted?: AbortSignal): Promise<void> {
+    this.#stopped ??= this.#stop(deserted)
+    return this.#stopped
+  }
+
+  async #stop(deserted: AbortSignal | undefined): Promise<void> {
+    if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
+    const runners = [...this.#runners]
+    const released = Promise.all(runners.map((runner) => runner.stop('this process is stopping')))
+    await Promise.all(runners.map((runner) => runner.settled))
+    await this.#briefly(released, deserted)
+    await this.#briefly(this.#pool.close(stopped('lease')), deserted)
+  }
+
+  async #briefly(answer: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
+    const done = new AbortController()
+    await Promise.race([answer, pause(this.#world.clock, farewellMs, AbortSignal.any([done.signal, deserted ?? done.signal]))])
+    done.abort()
+  }
+
+  #register(work: unknown, offer: Offer): Registration {
+    const [{ label }, { name, kind }] = [offer, offer.wanted]
+    if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
+    if (this.#stopped !== undefined) throw stopped(label)
+    this.#refuseTaken(label, name)
+    const runner = new DutyRunner(this.#world, this.#pool, offer)
+    this.#runners.add(runner)
+    if (kind === 'leader') this.#leaderWork.add(runner)
+    else this.#named.set(name, runner)
+    if (kind !== 'leader' || this.#leadingTerm !== undefined) runner.start()
+    const stop = async (): Promise<void> => {
+      this.#leaderWork.delete(runner)
+      if (this.#named.get(name) === runner) this.#named.delete(name)
+      await runner.stop('the app withdrew the work')
+      this.#runners.delete(runner)
+    }
+    return { stop, [Symbol.asyncDispose]: stop, [Symbol.dispose]: () => void stop() }
+  }
+
+  #refuseTaken(label: string, name: string): void {
+    const kind = this.#named.get(name)?.offer.wanted.kind
+    if (kind === undefined) return
+    const words = `${label}: this process already has a ${kind} with this name; stop it first, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+  }
+
+  async #list(call: string, filter: { readonly only?: 'lock' }, o: Call | undefined): Promise<List<Duty>> {
+    const list = await this.#world.caller.call('duties.list', filter, headOf(call, o))
+    const items = list.items.map(({ holder, runs, ...duty }) => ({
+      ...duty,
+      ...(holder && { holder: { ...holder, fence: BigInt(holder.fence) } }),
+      runs: runs.map((run) => ({ ...run, fence: BigInt(run.fence) })),
+    }))
+    return { ...list, items }
+  }
+}
+
+function stopped(what: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_STOPPED', `${what}: this peer or client has stopped`, { what })
+}

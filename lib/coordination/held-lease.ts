@@ -1,0 +1,197 @@
+/** The holder's side of a lease: renews it, receives grants, and aborts before the leader can end the lease. */
+import { setMaxListeners } from 'node:events'
+import type { ControlCaller } from '../api/control.js'
+import type { Grant, LeaseVerbs } from '../api/lease-verbs.js'
+import { abortable } from '../base/abort.js'
+import { backoffMs } from '../base/backoff.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { makeId } from '../base/ids.js'
+import { pause } from '../base/pause.js'
+import { retry, retryClassOf } from '../base/retry.js'
+import { deathGraceMs } from '../model/lease.js'
+import type { HolderWorld } from './world.js'
+
+/** The holder trusts this part of the lease. The rest allows for clock drift and late timers. */
+export const trustedPart = 0.9
+/** Renewals also reveal a stream that went silent, so even a long lease renews this often. */
+const renewEveryMsMax = 2_000
+/** Limits the rate of attempts while a stream fails as soon as it opens. */
+const followAgainMs = 100
+const callDeadlineMs = 5_000
+
+export interface ClaimListener {
+  granted(grant: Grant): void
+  lost(reason: unknown): void
+}
+
+interface Stream {
+  readonly cancel: AbortController
+  readonly sinceMs: number
+  received: number
+  /** How many grants the leader had sent at the previous renewal. */
+  expected: number
+}
+
+export class HeldLease {
+  readonly id: string
+  /** The claims that the process still wants, by ticket. */
+  readonly claims = new Map<string, ClaimListener>()
+  readonly #world: HolderWorld
+  readonly #ttlMs: number
+  readonly #ended = new AbortController()
+  /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
+  #renewedMs: number
+  #wallOffsetMs: number
+  #stream: Stream | undefined
+  #cancelExpiry: (() => void) | undefined
+  #cancelRenewals: (() => void) | undefined
+  #closed: Promise<void> | undefined
+
+  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number) {
+    this.id = lease
+    this.#world = world
+    this.#ttlMs = ttlMs
+    this.#renewedMs = sentMs
+    this.#wallOffsetMs = wallMs - world.clock.now()
+    setMaxListeners(0, this.signal)
+  }
+
+  start(): void {
+    const { clock } = this.#world
+    const everyMs = Math.min(this.#ttlMs / 5, renewEveryMsMax)
+    // Renewals overlap, so that a call to a paused manager does not hold up the next call.
+    this.#cancelRenewals = clock.every(everyMs, () => void this.#renew())
+    this.#armExpiry()
+    void this.#follow()
+    if (clock.now() - this.#renewedMs > everyMs) void this.#renew()
+  }
+
+  get signal(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  /** Reads the clock, because other callbacks can run before the expiry timer when the process wakes from a pause. */
+  isLive(): boolean {
+    if (!this.signal.aborted && this.#leftMs() <= 0) this.#expire()
+    return !this.signal.aborted
+  }
+
+  /** The leader's wall clock, slightly behind. All peers schedule by this clock, whatever their own clocks show. */
+  wallMs(): number {
+    return Math.floor(this.#world.clock.now() + this.#wallOffsetMs)
+  }
+
+  /** Repeats a write until it has an answer. @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends */
+  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0]): Promise<LeaseVerbs[V][1]> {
+    const { caller, clock, random } = this.#world
+    const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    const answer = retry(
+      () => caller.call(verb, params as never, head),
+      async (error, retries) => {
+        if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+        if (retryClassOf(error) === undefined) throw error
+        await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), this.signal)
+        if (!this.isLive()) throw error
+      },
+    )
+    return abortable(answer, this.signal, verb) as Promise<LeaseVerbs[V][1]>
+  }
+
+  /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */
+  async drop(ticket: string): Promise<void> {
+    if (this.isLive()) await this.call('claims.drop', { ticket }).catch(() => this.#lose('a release was refused'))
+  }
+
+  /** Aborts all claims, then informs the leader. Never rejects: if the call fails, the lease expires. */
+  close(reason: unknown): Promise<void> {
+    if (!this.signal.aborted) {
+      this.#ended.abort(reason)
+      this.#cancelExpiry?.()
+      this.#cancelRenewals?.()
+      for (const claim of this.claims.values()) claim.lost(reason)
+      this.#stream?.cancel.abort()
+      const head = { requestId: makeId(this.#world.random), deadlineMs: callDeadlineMs }
+      const ignore = (): void => undefined
+      this.#closed = this.#world.caller.call('leases.close', { lease: this.id }, head).then(ignore, ignore)
+    }
+    return this.#closed ?? Promise.resolve()
+  }
+
+  /** After a connection broke, the leader may take this process for dead. Renews at once, or gives up. See `deathGraceMs`. */
+  async connectionBroke(): Promise<void> {
+    const { clock, detour, isRefused } = this.#world
+    const brokeMs = clock.now()
+    const isInDoubt = (): boolean => this.isLive() && this.#renewedMs < brokeMs
+    void this.#renew()
+    const other = detour?.()
+    if (other !== undefined) void this.#renew(other)
+    await pause(clock, deathGraceMs / 2, this.signal)
+    if (isInDoubt() && (await isRefused?.()) && isInDoubt()) this.#lose('the managers refuse connections')
+  }
+
+  async #renew(caller: ControlCaller = this.#world.caller): Promise<void> {
+    if (!this.isLive()) return
+    const { clock, random } = this.#world
+    const sentMs = clock.now()
+    try {
+      const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+      const { sent, wallMs } = await caller.call('leases.renew', { lease: this.id }, head)
+      if (!this.isLive() || sentMs < this.#renewedMs) return
+      this.#renewedMs = sentMs
+      this.#wallOffsetMs = wallMs - clock.now()
+      this.#armExpiry()
+      if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(sent)
+    } catch (error) {
+      // After any other error the next renewal tries again, until the lease expires.
+      if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+    }
+  }
+
+  /** A stream through a paused manager stays open but delivers nothing. */
+  #checkStream(sent: number | null): void {
+    const stream = this.#stream
+    if (stream === undefined || sent === null || stream.received < stream.expected) void this.#follow()
+    else stream.expected = sent
+  }
+
+  async #follow(): Promise<void> {
+    const { caller, clock } = this.#world
+    const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0 }
+    this.#stream?.cancel.abort()
+    this.#stream = stream
+    let isBroken = false
+    try {
+      for await (const grant of caller.stream('lease', { lease: this.id }, stream.cancel.signal)) {
+        stream.received++
+        const claim = this.claims.get(grant.ticket)
+        // A delayed request can add a claim after the process has dropped it.
+        if (claim === undefined) void this.drop(grant.ticket)
+        else claim.granted(grant)
+      }
+    } catch (error) {
+      isBroken = !isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
+    }
+    const earlyMs = stream.sinceMs + followAgainMs - clock.now()
+    if (earlyMs > 0) await pause(clock, earlyMs, stream.cancel.signal)
+    if (stream.cancel.signal.aborted) return
+    this.#stream = undefined
+    await (isBroken ? this.connectionBroke() : this.#renew())
+  }
+
+  #leftMs(): number {
+    return this.#renewedMs + trustedPart * this.#ttlMs - this.#world.clock.now()
+  }
+
+  #armExpiry(): void {
+    this.#cancelExpiry?.()
+    this.#cancelExpiry = this.#world.clock.after(Math.max(0, this.#leftMs()), () => this.#expire())
+  }
+
+  #expire(): void {
+    this.#lose(`it was not renewed within ${this.#ttlMs} ms; if this process was only busy, raise leaseMs`)
+  }
+
+  #lose(why: string): void {
+    void this.close(new SkeinError('ERR_SKEIN_LEASE_LOST', `the lease is lost: ${why}`, { leaseMs: this.#ttlMs }))
+  }
+}

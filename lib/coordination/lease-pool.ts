@@ -1,0 +1,98 @@
+/** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { makeId } from '../base/ids.js'
+import { HeldLease, trustedPart } from './held-lease.js'
+import type { HolderWorld } from './world.js'
+
+export interface LeaseTerms {
+  readonly ttlMs: number
+  /** True for a default. The leader lengthens it if the cluster's elections are slow. */
+  readonly mayExtend: boolean
+}
+
+/** Reopening costs two log entries, and keeping a lease costs a renewal every few seconds. */
+const idleMs = 15_000
+const openDeadlineMs = 10_000
+/** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
+const opensMax = 3
+
+interface Entry {
+  readonly opened: Promise<HeldLease>
+  isUsed: boolean
+  isPinned: boolean
+}
+
+export class LeasePool {
+  readonly #world: HolderWorld
+  readonly #entries = new Map<string, Entry>()
+  readonly #open = new Set<HeldLease>()
+  #closedBy: Error | undefined
+
+  constructor(world: HolderWorld) {
+    this.#world = world
+  }
+
+  /** @param use `pinned` keeps the lease open without claims. */
+  get(terms: LeaseTerms, use: 'claims' | 'pinned' = 'claims'): Promise<HeldLease> {
+    if (this.#closedBy !== undefined) return Promise.reject(this.#closedBy)
+    const key = `${terms.ttlMs} ${terms.mayExtend}`
+    const entry = this.#entries.get(key) ?? this.#add(key, terms)
+    entry.isUsed = true
+    entry.isPinned ||= use === 'pinned'
+    return entry.opened
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0
+  }
+
+  connectionBroke(): void {
+    for (const lease of this.#open) void lease.connectionBroke()
+  }
+
+  async close(reason: Error): Promise<void> {
+    this.#closedBy = reason
+    await Promise.all([...this.#open].map((lease) => lease.close(reason)))
+  }
+
+  #add(key: string, terms: LeaseTerms): Entry {
+    const opened = this.#openLease(terms).then((lease) => this.#keep(key, entry, lease))
+    const entry: Entry = { opened, isUsed: true, isPinned: false }
+    opened.catch(() => this.#entries.delete(key))
+    this.#entries.set(key, entry)
+    return entry
+  }
+
+  async #openLease(terms: LeaseTerms): Promise<HeldLease> {
+    const { caller, clock, random } = this.#world
+    for (let opens = 0; opens < opensMax; opens++) {
+      const [sentMs, { node, epoch }] = [clock.now(), this.#world.self()]
+      const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
+      const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
+      try {
+        const answer = await caller.call('leases.open', params, head)
+        if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new HeldLease(this.#world, answer, sentMs)
+      } catch (error) {
+        if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
+      }
+    }
+    const words = `the cluster takes longer to answer than a lease of ${terms.ttlMs} ms lasts; raise leaseMs`
+    throw new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: terms.ttlMs })
+  }
+
+  #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
+    if (this.#closedBy !== undefined) throw this.#closedBy
+    const cancel = this.#world.clock.every(idleMs, () => {
+      if (!entry.isUsed && !entry.isPinned && lease.claims.size === 0) void lease.close(undefined)
+      entry.isUsed = false
+    })
+    lease.signal.addEventListener('abort', () => {
+      cancel()
+      this.#entries.delete(key)
+      this.#open.delete(lease)
+    })
+    this.#open.add(lease)
+    lease.start()
+    return lease
+  }
+}

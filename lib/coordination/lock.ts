@@ -1,0 +1,75 @@
+/** Acquires one lock. */
+import { headOf } from '../api/call-options.js'
+import type { Lock, LockOptions } from '../api/duty-types.js'
+import { abortable, whenAborted } from '../base/abort.js'
+import { timerMaxMs } from '../base/clock.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { makeId } from '../base/ids.js'
+import { labelOf, termsOf, unexpected } from './duty-options.js'
+import type { LeasePool } from './lease-pool.js'
+import { OwnClaim } from './own-claim.js'
+import type { HolderWorld } from './world.js'
+
+/** `waitMs` limits the wait for other holders. The cluster gets at least this long to answer, so a free lock is not missed. */
+const answerMsMin = 2_000
+
+/** See `Locks.acquire`. */
+export async function acquireLock(world: HolderWorld, pool: LeasePool, name: string, o: LockOptions | undefined): Promise<Lock> {
+  const label = labelOf('lock', name)
+  const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
+  const terms = termsOf(label, o)
+  const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
+  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
+  const { clock, random } = world
+  const endMs = clock.now() + waitMs
+  const answerMs = Math.min(deadlineMs, Math.max(waitMs, answerMsMin))
+  const givenUp = new AbortController()
+  const unlisten = whenAborted(signal, () =>
+    givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
+  )
+  let cancelTimer: (() => void) | undefined
+  const limit = (afterMs: number, timeoutMs: number, words: string): void => {
+    cancelTimer?.()
+    if (afterMs > timerMaxMs) return
+    cancelTimer = clock.after(Math.max(0, afterMs), () => givenUp.abort(timeout(label, timeoutMs, `${label}: ${words}`)))
+  }
+  let claim: OwnClaim | undefined
+  try {
+    // If the lease is lost during the wait, ask again under a new lease.
+    for (;;) {
+      givenUp.signal.throwIfAborted()
+      limit(answerMs, answerMs, `the cluster did not answer within ${answerMs} ms; check that a majority of managers runs`)
+      claim = new OwnClaim(await abortable(pool.get(terms), givenUp.signal, label), makeId(random))
+      await abortable(claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }), givenUp.signal, label)
+      limit(
+        Math.ceil(endMs - clock.now()),
+        waitMs,
+        `still held after ${waitMs} ms; raise waitMs, or find the holder with skein duty ls`,
+      )
+      const grant = await abortable(claim.grant, givenUp.signal, label)
+      if (grant !== undefined && !claim.signal.aborted) return lockOf(name, grant.fence, claim)
+    }
+  } catch (error) {
+    void claim?.release(error)
+    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, error)
+  } finally {
+    cancelTimer?.()
+    unlisten()
+  }
+}
+
+function lockOf(name: string, fence: number, claim: OwnClaim): Lock {
+  const release = () => claim.release(new SkeinError('ERR_SKEIN_ABORTED', `lock ${name} was released`, { what: `lock ${name}` }))
+  return { name, fence: BigInt(fence), signal: claim.signal, release, [Symbol.asyncDispose]: release }
+}
+
+function explained(label: string, waitMs: number, error: unknown): unknown {
+  // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') return timeout(label, waitMs, error.message)
+  if (!(error instanceof SkeinError) || error.message.startsWith(label)) return error
+  return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
+}
+
+function timeout(what: string, timeoutMs: number, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what, timeoutMs })
+}

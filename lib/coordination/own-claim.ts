@@ -1,0 +1,87 @@
+/** One claim of this process, from asking until release. */
+import type { Grant } from '../api/lease-verbs.js'
+import { deferred } from '../base/deferred.js'
+import type { ClaimRequest } from '../model/lease.js'
+import type { ClaimListener, HeldLease } from './held-lease.js'
+
+export type Wanted = Omit<ClaimRequest, 'ticket' | 'lease'>
+
+export class OwnClaim implements ClaimListener {
+  readonly lease: HeldLease
+  readonly ticket: string
+  /** Aborts when the claim is lost or released. */
+  readonly signal: AbortSignal
+  readonly #ended = new AbortController()
+  readonly #yielding = new AbortController()
+  readonly #grant = deferred<Grant | undefined>()
+  #asked: Promise<'queued' | 'refused'> = Promise.resolve('refused')
+  #released: Promise<void> | undefined
+
+  constructor(lease: HeldLease, ticket: string) {
+    this.lease = lease
+    this.ticket = ticket
+    this.signal = guarded(this.#ended.signal, lease)
+  }
+
+  /** Aborts when the leader wants the duty on another peer, or when `signal` aborts. */
+  get yielding(): AbortSignal {
+    return this.#yielding.signal
+  }
+
+  /** Resolves to undefined if the claim ends before it is granted. Check `signal` before using a grant. */
+  get grant(): Promise<Grant | undefined> {
+    return this.#grant.promise
+  }
+
+  /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's refusal */
+  async ask(request: Wanted & { readonly ifFree: boolean }): Promise<void> {
+    const { lease, ticket } = this
+    if (!lease.isLive()) return this.lost(lease.signal.reason)
+    lease.claims.set(ticket, this)
+    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id })
+    this.#asked = answer.then(
+      () => 'queued',
+      () => 'refused',
+    )
+    try {
+      const grant = await answer
+      if (grant !== null) this.granted(grant)
+    } catch (error) {
+      if (lease.isLive()) throw error
+    }
+  }
+
+  granted(grant: Grant): void {
+    this.#grant.resolve(grant)
+    if (grant.shouldYield) this.#yielding.abort()
+  }
+
+  /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
+  lost(reason: unknown): void {
+    this.#ended.abort(reason)
+    this.#yielding.abort(reason)
+    this.#grant.resolve(undefined)
+  }
+
+  /** Never rejects. Idempotent. */
+  release(reason: unknown): Promise<void> {
+    this.lost(reason)
+    this.#released ??= this.#asked.then(async (state) => {
+      if (state === 'queued') await this.lease.drop(this.ticket)
+      this.lease.claims.delete(this.ticket)
+    })
+    return this.#released
+  }
+}
+
+/** Makes the signal check the lease whenever it is read. Code that blocked the event loop then sees the abort at once. */
+export function guarded(signal: AbortSignal, lease: HeldLease): AbortSignal {
+  const isAborted = (): boolean => {
+    lease.isLive()
+    return Reflect.get(AbortSignal.prototype, 'aborted', signal)
+  }
+  const throwIfAborted = (): void => {
+    if (isAborted()) throw signal.reason
+  }
+  return Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } })
+}

@@ -1,0 +1,18 @@
+import type { ControlCaller } from '../api/control.js'
+import type { Clock } from '../base/clock.js'
+import type { Logger } from '../base/logger.js'
+import type { Random } from '../base/random.js'
+
+/** What leases need from the peer or client that holds them. */
+export interface HolderWorld {
+  readonly caller: ControlCaller
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Pick<Logger, 'warn'>
+  /** A client has no epoch. */
+  self(): { readonly node: string; readonly epoch?: number }
+  /** A second route to the leader, through another manager. */
+  detour?(): ControlCaller | undefined
+  /** True if so many managers refuse this peer's connections that the rest are no majority. Never rejects. */
+  isRefused?(): Promise<boolean>
+}

@@ -1,0 +1,101 @@
+/** The verbs of leases, claims and runs. */
+import type { CallHead } from '../../api/control.js'
+import type { LeaseVerbs } from '../../api/lease-verbs.js'
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { type LeaseChange, leaseId, type Run } from '../../model/lease.js'
+import { leaseEnded } from '../../store/apply-lease.js'
+import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from '../leases/lease-keeper.js'
+import { presentDuties } from '../leases/present-duties.js'
+import type { Handlers, Writer } from './writer.js'
+
+export interface LeaseWorld extends Pick<LeaseKeeperWorld, 'store' | 'clock' | 'dial'> {
+  readonly electionMs: number
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  leaseKeeper(): LeaseKeeper
+}
+
+/** A default lease lasts at least this many election timeouts, so that it survives the loss of a leader. */
+const defaultElections = 5
+/** A firewall that drops the dial must not use up the new lease's time. */
+const dialWithinMs = 200
+/** Work that ran this long before it failed starts again after the shortest delay. */
+const steadyMs = 60_000
+
+export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof LeaseVerbs> {
+  const { store, clock, electionMs } = world
+  const write = (change: LeaseChange, head: CallHead) => submit([{ ...change, wallMs: clock.wallMs() }], head)
+  const runsOf = (ticket: string): readonly Run[] => {
+    const { leases } = store.view()
+    return leases.duty(leases.claim(ticket)?.name ?? '')?.runs ?? []
+  }
+  return {
+    'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, head) => {
+      const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
+      if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
+      if (epoch === undefined ? store.view().node(node) !== undefined : head.by !== node) throw notOwnNode(node)
+      const address = await acceptingAddress(world, node)
+      const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, head)
+      const lease = store.view().leases.lease(leaseId(nonce, version))
+      if (lease === undefined) throw leaseEnded()
+      return { lease: lease.id, ttlMs: lease.ttlMs, wallMs: clock.wallMs() }
+    },
+    'leases.renew': async ({ lease }) => ({ sent: await world.leaseKeeper().renew(lease), wallMs: clock.wallMs() }),
+    'leases.close': async ({ lease }, head) => {
+      await write({ op: 'lease.end', lease }, head)
+      return null
+    },
+    'claims.ask': async (request, head) => {
+      await write({ op: 'claim.ask', ...request }, head)
+      return grantOf(store.view().leases, request.ticket)
+    },
+    'claims.drop': async ({ ticket }, head) => {
+      await write({ op: 'claim.drop', ticket }, head)
+      return null
+    },
+    'runs.start': async ({ ticket, forMs }, head) => {
+      await write({ op: 'run.start', ticket, forMs }, head)
+      const [run] = runsOf(ticket)
+      return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
+    },
+    'runs.end': async (end, head) => {
+      await write({ op: 'run.end', ...end }, head)
+      return failuresInRow(runsOf(end.ticket))
+    },
+    'duties.list': async ({ only }) => ({
+      items: presentDuties(store.view(), only),
+      version: store.view().version,
+      stale: false,
+    }),
+  }
+}
+
+/** Returns '' unless the node accepts a connection. A node behind NAT always refuses, which must not count as its death. */
+async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string): Promise<string> {
+  const address = store.view().node(node)?.address ?? ''
+  if (address === '') return ''
+  const done = new AbortController()
+  const finding = await Promise.race([dial(address), pause(clock, dialWithinMs, done.signal)])
+  done.abort()
+  return finding === 'accepting' ? address : ''
+}
+
+function failuresInRow(runs: readonly Run[]): number {
+  let failures = 0
+  for (const { outcome, startedMs, endedMs } of runs) {
+    if (endedMs === undefined) continue
+    if (outcome !== 'failed') break
+    failures++
+    if (endedMs - startedMs >= steadyMs) break
+  }
+  return failures
+}
+
+function tooShort(ttlMs: number, electionMs: number): SkeinError {
+  const words = `leaseMs: ${ttlMs} is shorter than this cluster's election timeout; use at least ${electionMs}`
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'leaseMs', got: ttlMs })
+}
+
+function notOwnNode(node: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `leases.open: only node ${node} may open its leases`, { option: 'node' })
+}

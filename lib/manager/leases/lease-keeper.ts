@@ -1,0 +1,247 @@
+/**
+ * The leader's side of leases: takes renewals, ends the leases of silent or dead processes, and sends grants to their holders.
+ * Renewals stay in memory. A new leader therefore gives every lease its full time again.
+ */
+import type { Grant } from '../../api/lease-verbs.js'
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { Confirmations, type DialFinding } from '../../dispatcher/confirmations.js'
+import { deathGraceMs, type Lease } from '../../model/lease.js'
+import { timeToRepeat } from '../../model/schedule-history.js'
+import { leaseEnded } from '../../store/apply-lease.js'
+import type { LeaseRow, LeaseView } from '../../store/lease-tables.js'
+import type { Store } from '../../store/store.js'
+import type { Duty } from '../duties/leadership.js'
+import { planYields } from './spread.js'
+
+export interface LeaseKeeperWorld {
+  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly clock: Clock
+  /** Resolves once a majority has confirmed, after the call, that this manager still leads. */
+  confirm(): Promise<void>
+  dial(address: string): Promise<DialFinding>
+}
+
+/** Long enough for a dying process to close its port, and too short for its replacement to open the port again. */
+const dialAfterMs = 30
+/** Processes that start together offer their duties within this time, so each duty moves once. */
+const spreadAfterMs = 200
+const endAgainMs = 200
+
+interface Tracked {
+  readonly lease: Lease
+  cancelExpiry?: () => void
+  cancelDeath?: () => void
+  /** When the stream broke or the term began. */
+  suspectedMs: number
+  /** The end may already be in the log, so no renewal may succeed. */
+  isEnding: boolean
+  feed: Feed | undefined
+}
+
+/** An open stream. The lease's claims bound the set of unsent tickets. */
+interface Feed {
+  readonly unsent: Set<string>
+  sent: number
+  wake?: () => void
+}
+
+export class LeaseKeeper implements Duty {
+  readonly name = 'leases'
+  readonly #world: LeaseKeeperWorld
+  readonly #tracked = new Map<string, Tracked>()
+  readonly #yielding = new Set<string>()
+  readonly #stopping = new AbortController()
+  readonly #dials: Confirmations
+  #unobserve: (() => void) | undefined
+  #cancelSpread: (() => void) | undefined
+
+  constructor(world: LeaseKeeperWorld) {
+    this.#world = world
+    const { clock, dial } = world
+    this.#dials = new Confirmations({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
+  }
+
+  start(): void {
+    this.#unobserve = this.#leases.observe((row) => queueMicrotask(() => this.#written(row)))
+    // A holder may have died with the previous leader.
+    for (const lease of this.#leases.all()) this.#suspect(this.#track(lease))
+    if (this.#tracked.size > 0) this.#spreadSoon()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#unobserve?.()
+    this.#cancelSpread?.()
+    this.#dials.end()
+    for (const id of this.#tracked.keys()) this.#forget(id)
+  }
+
+  /** Resolves to `sent` of the verb `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
+  async renew(id: string): Promise<number | null> {
+    const early = this.#renewable(id)
+    if (early !== undefined) this.#extend(early)
+    // A deposed leader must not renew: its successor is already counting. The tables may also be behind until now.
+    await this.#world.confirm()
+    if (this.#stopping.signal.aborted) throw notLeader()
+    const tracked = this.#renewable(id)
+    if (tracked === undefined) throw leaseEnded()
+    return tracked.feed?.sent ?? null
+  }
+
+  /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
+  async *follow(id: string, signal: AbortSignal | undefined): AsyncGenerator<Grant> {
+    const tracked = this.#tracked.get(id)
+    if (tracked === undefined || signal?.aborted) return
+    const feed: Feed = { sent: 0, unsent: new Set([...this.#leases.claimsOfLease(id)].map(({ ticket }) => ticket)) }
+    replaceFeed(tracked, feed)
+    const broke = (): void => {
+      if (tracked.feed !== feed) return
+      replaceFeed(tracked, undefined)
+      this.#suspect(tracked)
+    }
+    signal?.addEventListener('abort', broke)
+    try {
+      while (tracked.feed === feed) {
+        const woken = deferred()
+        feed.wake = woken.resolve
+        for (const ticket of feed.unsent) {
+          feed.unsent.delete(ticket)
+          const grant = grantOf(this.#leases, ticket)
+          if (grant === null) continue
+          feed.sent++
+          yield { ...grant, shouldYield: this.#yielding.has(ticket) }
+        }
+        await woken.promise
+      }
+    } finally {
+      signal?.removeEventListener('abort', broke)
+      broke()
+    }
+  }
+
+  get #leases(): LeaseView {
+    return this.#world.store.view().leases
+  }
+
+  #written({ kind, key }: LeaseRow): void {
+    if (this.#stopping.signal.aborted) return
+    if (kind === 'lease') {
+      const lease = this.#leases.lease(key)
+      if (lease === undefined) this.#forget(key)
+      else if (!this.#tracked.has(key)) this.#track(lease)
+    } else if (kind === 'claim') {
+      const claim = this.#leases.claim(key)
+      if (claim === undefined) this.#yielding.delete(key)
+      else if (claim.kind !== 'lock') this.#spreadSoon()
+      this.#send(key)
+    }
+  }
+
+  #send(ticket: string): void {
+    const claim = this.#leases.claim(ticket)
+    const feed = claim?.fence === undefined ? undefined : this.#tracked.get(claim.lease)?.feed
+    feed?.unsent.add(ticket)
+    feed?.wake?.()
+  }
+
+  #spreadSoon(): void {
+    this.#cancelSpread ??= this.#world.clock.after(spreadAfterMs, () => {
+      this.#cancelSpread = undefined
+      for (const ticket of planYields(this.#leases, this.#yielding)) {
+        this.#yielding.add(ticket)
+        this.#send(ticket)
+      }
+    })
+  }
+
+  #track(lease: Lease): Tracked {
+    const tracked: Tracked = { lease, suspectedMs: 0, isEnding: false, feed: undefined }
+    this.#tracked.set(lease.id, tracked)
+    this.#extend(tracked)
+    return tracked
+  }
+
+  #renewable(id: string): Tracked | undefined {
+    const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#world.store.view().counters]
+    return tracked?.isEnding === false && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
+  }
+
+  #extend(tracked: Tracked): void {
+    this.#cancelTimers(tracked)
+    tracked.cancelExpiry = this.#world.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked))
+  }
+
+  #suspect(tracked: Tracked): void {
+    tracked.suspectedMs = this.#world.clock.now()
+    this.#dials.ask(tracked.lease.id, dialAfterMs)
+  }
+
+  /** A refusal at an address that the node has left proves nothing. */
+  #addressOf(id: string): string | undefined {
+    const lease = this.#leases.lease(id)
+    const node = lease && this.#world.store.view().node(lease.node)
+    return node === undefined || node.address === lease?.address ? lease?.address : undefined
+  }
+
+  #refused(id: string): void {
+    const [tracked, { clock }] = [this.#tracked.get(id), this.#world]
+    if (tracked === undefined) return
+    tracked.cancelDeath?.()
+    tracked.cancelDeath = clock.after(
+      Math.max(0, tracked.suspectedMs + deathGraceMs - clock.now()),
+      () => void this.#end(tracked),
+    )
+  }
+
+  async #end(tracked: Tracked): Promise<void> {
+    if (tracked.isEnding) return
+    tracked.isEnding = true
+    const [{ store, clock }, { id: lease }] = [this.#world, tracked.lease]
+    while (this.#tracked.has(lease)) {
+      try {
+        await store.submit([{ op: 'lease.end', lease, wallMs: clock.wallMs() }], { by: 'leader' })
+        return
+      } catch {
+        // Raft is busy or has no quorum. If the term ends, the next leader takes over.
+        await pause(clock, endAgainMs, AbortSignal.any([this.#stopping.signal]))
+      }
+    }
+  }
+
+  #forget(id: string): void {
+    const tracked = this.#tracked.get(id)
+    if (tracked === undefined) return
+    this.#tracked.delete(id)
+    this.#cancelTimers(tracked)
+    replaceFeed(tracked, undefined)
+  }
+
+  #cancelTimers(tracked: Tracked): void {
+    tracked.cancelExpiry?.()
+    tracked.cancelDeath?.()
+    this.#dials.drop(tracked.lease.id)
+  }
+}
+
+/** Null if the claim waits or is gone. */
+export function grantOf(leases: LeaseView, ticket: string): Grant | null {
+  const claim = leases.claim(ticket)
+  if (claim?.fence === undefined) return null
+  const grant = { ticket, fence: claim.fence, shouldYield: false }
+  const duty = claim.kind === 'schedule' ? leases.duty(claim.name) : undefined
+  if (duty === undefined) return grant
+  const repeatMs = timeToRepeat(duty)
+  return { ...grant, sinceMs: duty.sinceMs, ...(repeatMs !== undefined && { repeatMs }) }
+}
+
+function replaceFeed(tracked: Tracked, feed: Feed | undefined): void {
+  tracked.feed?.wake?.()
+  tracked.feed = feed
+}
+
+function notLeader(): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads; ask again', { leader: undefined })
+}

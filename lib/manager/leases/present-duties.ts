@@ -1,0 +1,40 @@
+/** Turns claims and duty records into the list that users see. Pure. */
+import type { Claimant, Duty, DutyRun } from '../../api/duty-types.js'
+import type { Claim, Run } from '../../model/lease.js'
+import type { View } from '../../store/view.js'
+
+export function presentDuties(view: View, only: 'lock' | undefined): readonly Duty<number>[] {
+  const { leases } = view
+  const kinds = new Map([...leases.duties(), ...leases.claims()].map(({ name, kind }) => [name, kind]))
+  const wanted = [...kinds].filter(([, kind]) => only === undefined || kind === only).sort(([a], [b]) => (a < b ? -1 : 1))
+  return wanted.map(([name, kind]) => {
+    const queue = [...leases.queue(name)]
+    const [holder] = queue
+    const record = kind === 'lock' ? undefined : leases.duty(name)
+    return {
+      name,
+      kind,
+      ...(holder?.fence !== undefined && { holder: { ...claimant(view, holder), fence: holder.fence } }),
+      waiting: queue.filter(({ fence }) => fence === undefined).map((claim) => claimant(view, claim)),
+      runs: record?.runs.map((run) => presentRun(view, run)) ?? [],
+      ...(record?.timetable && { schedule: record.timetable }),
+    }
+  })
+}
+
+function claimant(view: View, { node, sinceMs }: Claim): Claimant {
+  return { node, nodeName: view.node(node)?.name ?? node, since: new Date(sinceMs) }
+}
+
+function presentRun(view: View, { node, fence, outcome, startedMs, endedMs, forMs, error }: Run): DutyRun<number> {
+  return {
+    node,
+    nodeName: view.node(node)?.name ?? node,
+    fence,
+    outcome,
+    startedAt: new Date(startedMs),
+    ...(endedMs !== undefined && { endedAt: new Date(endedMs) }),
+    ...(forMs !== undefined && { scheduledFor: new Date(forMs) }),
+    ...(error !== undefined && { error }),
+  }
+}

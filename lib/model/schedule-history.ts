@@ -1,0 +1,28 @@
+/** Decides which times of a schedule may still start. Pure. */
+import type { DutyRecord, Span } from './lease.js'
+
+/** One high-water mark would be enough for safety. But a clock that once jumped a year ahead would then block the whole year. */
+const spansMax = 8
+/** A run that kills its process would otherwise kill every peer in turn, without end. */
+const startsMax = 5
+
+/** Adds a span. Beyond `spansMax`, closes the smallest gap, so the result always covers at least what was added. */
+export function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
+  const sorted = [...spans, added].sort((a, b) => a.fromMs - b.fromMs)
+  if (sorted.length <= spansMax) return sorted
+  const gaps = sorted.slice(1).map((span, at) => span.fromMs - sorted[at]!.toMs)
+  const at = gaps.indexOf(Math.min(...gaps))
+  sorted.splice(at, 2, { fromMs: sorted[at]!.fromMs, toMs: Math.max(sorted[at]!.toMs, sorted[at + 1]!.toMs) })
+  return sorted
+}
+
+/** The time of the last run, if that run was lost and the schedule repeats lost runs. */
+export function timeToRepeat({ runs, timetable }: DutyRecord): number | undefined {
+  const [last] = runs
+  if (timetable?.missed !== 'run-once' || last?.outcome !== 'lost') return undefined
+  return runs.filter(({ forMs }) => forMs === last.forMs).length < startsMax ? last.forMs : undefined
+}
+
+export function mayStart(duty: DutyRecord, forMs: number): boolean {
+  return forMs === timeToRepeat(duty) || !duty.started.some(({ fromMs, toMs }) => fromMs <= forMs && forMs <= toMs)
+}
