@@ -21,6 +21,18 @@ export type {
 } from './api/duty-types.js'
 export type { ClusterEvent, EventOptions } from './api/event-types.js'
 export type {
+  BuildOptions,
+  BuildSpec,
+  BuiltImage,
+  Images,
+  LoginSpec,
+  Registries,
+  Registry,
+  Volume,
+  VolumeCopy,
+  Volumes,
+} from './api/image-types.js'
+export type {
   BackupOptions,
   Call,
   Change,
@@ -82,6 +94,7 @@ export {
 } from './drivers/index.js'
 export type { HealthCheck } from './model/health.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
+export type { BindMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
 export type { Dependency, PreDeploy } from './model/order.js'
 export type { Port, ResolvedPort } from './model/port.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'

@@ -12,6 +12,7 @@ import { converge } from './converge.js'
 import type { Coordination } from './duty-types.js'
 import { events } from './events.js'
 import { follow } from './follow.js'
+import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
 import { kvOver, type ProcessLease } from './kv.js'
 import { readTasks } from './read-tasks.js'
@@ -146,6 +147,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       demote: (ref, o) => call('nodes.role', { ref, role: 'worker' }, o, { name: 'nodes.demote' }),
       remove: async (ref, o) => void (await call('nodes.remove', { ref, force: o?.force ?? false }, o, { own: ['force'] })),
     },
+    ...imagesOver(caller),
     secrets: {
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
       get: (ref, o) => call('secrets.get', { ref }, o),

@@ -10,6 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
+import { type ImageVerbs, imageSchemas } from './image-control.js'
 import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
 import { keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
@@ -34,7 +35,7 @@ import type {
 } from './types.js'
 
 /** verb → [parameters, result]. */
-export interface ControlVerbs extends StateVerbs, LeaseVerbs {
+export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
   /** Returns the new join string. Existing members are not affected. */
@@ -167,6 +168,12 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'tasks.list',
   'tasks.get',
   'tasks.why',
+  'images.pin',
+  'images.credentials',
+  'builds.read',
+  'registries.list',
+  'volumes.list',
+  'volumes.get',
   'secrets.get',
   'secrets.matches',
   'secrets.list',
@@ -184,7 +191,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
  * Reads that a manager without quorum answers from its own tables, marked stale. Key reads are excluded because programs base
  * decisions on their values.
  */
-export const maybeStaleVerbs: ReadonlySet<Verb> = new Set([...readVerbs].filter((verb) => !verb.startsWith('kv.')))
+export const maybeStaleVerbs: ReadonlySet<Verb> = new Set([...readVerbs].filter((verb) => !/^(?:kv|images|builds)\./.test(verb)))
 
 /** The error for a write that may or may not have been applied. */
 export function unknownOutcome(
@@ -241,6 +248,8 @@ const verbSchemas = {
   'tasks.list': v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
   'tasks.get': byRef,
   'tasks.why': byRef,
+  ...imageSchemas,
+  'images.pin': v.strictObject({ spec }),
   'secrets.create': newPayload,
   'secrets.get': byRef,
   'secrets.matches': v.strictObject({ ref, data: bytes }),

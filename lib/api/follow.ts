@@ -4,6 +4,7 @@ import { nanoid } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
+import { pullingWords } from '../model/image.js'
 import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
 import {
@@ -100,6 +101,8 @@ class GoalTracker {
   /** When the goal last made progress. */
   #advancedMs: number
   #bestRunning = 0
+  /** The latest reports of the pulls under way. */
+  #pulls = ''
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
   #lookAtMs: number
@@ -164,6 +167,9 @@ class GoalTracker {
     if (failure !== undefined) return this.#fail(failure, progress)
     const nowMs = this.#clock.now()
     if (progress.running > this.#bestRunning || progress.ending !== undefined) this.#advancedMs = nowMs
+    const pulls = progress.slots.flatMap(({ why }) => (why?.startsWith(pullingWords) ? [why] : [])).join()
+    if (pulls !== this.#pulls && pulls !== '') this.#advancedMs = nowMs
+    this.#pulls = pulls
     this.#bestRunning = Math.max(this.#bestRunning, progress.running)
     this.#stableSinceMs = outlook.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
     if (this.#stableSinceMs !== undefined) {

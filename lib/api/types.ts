@@ -12,6 +12,7 @@ import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { Coordination } from './duty-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
+import type { Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
 import type { Topics } from './topics/types.js'
@@ -80,6 +81,8 @@ export interface Task extends Meta {
   readonly name: string
   readonly service: string
   readonly serviceName: string
+  /** A container's image with its digest, or with its id if no registry has the image. */
+  readonly image?: string
   readonly slot: number
   readonly generation: number
   readonly specVersion: number
@@ -574,6 +577,9 @@ export interface Cluster extends Topics, Coordination {
   readonly secrets: Secrets
   readonly configs: Configs
   readonly networks: Networks
+  readonly images: Images
+  readonly registries: Registries
+  readonly volumes: Volumes
   readonly kv: KV
   /**
    * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,

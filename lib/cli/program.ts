@@ -12,11 +12,13 @@ import { addNetworkCommands } from './commands/network.js'
 import { addNodeCommands } from './commands/node.js'
 import { addPayloadCommands } from './commands/payload.js'
 import { addRaftCommands } from './commands/raft.js'
+import { addRegistryCommands } from './commands/registry.js'
 import { addSecurityCommands } from './commands/security.js'
 import { addServiceCommands } from './commands/service.js'
 import { addStackCommands } from './commands/stack.js'
 import { addTaskCommands } from './commands/task.js'
 import { addUpCommand } from './commands/up.js'
+import { addVolumeCommands } from './commands/volume.js'
 import { exitCodeHelp } from './exit-codes.js'
 import type { CliWorld } from './world.js'
 
@@ -48,6 +50,8 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)
   addDutyCommands(program, act)
+  addVolumeCommands(program, act)
+  addRegistryCommands(program, act)
   addSecurityCommands(program, act)
   addBackupCommands(program, act)
   addRaftCommands(program, act)

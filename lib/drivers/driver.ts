@@ -2,10 +2,13 @@ import type { Logger } from '../base/logger.js'
 import type { HealthCheck } from '../model/health.js'
 import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
+import type { EngineStore } from './engine-store.js'
 
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
   readonly name: string
+  /** The images and volumes of the engine. Only the docker driver has this. */
+  readonly store?: EngineStore
   /** Called once, before `recover` and `prepare`. */
   attach?(host: DriverHost): void
   /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */

@@ -17,11 +17,13 @@ import { ControlServer } from './control/control-server.js'
 import type { ControlWorld } from './control/world.js'
 import { EphemeralKeeper } from './duties/ephemeral-keeper.js'
 import { EventRecorder } from './duties/event-recorder.js'
+import { ImageKeeper } from './duties/image-keeper.js'
 import { KeyExpiry } from './duties/key-expiry.js'
 import { KeyringKeeper } from './duties/keyring-keeper.js'
 import { type Duty, Leadership } from './duties/leadership.js'
 import { LevelKeeper } from './duties/level-keeper.js'
 import { RootKeeper } from './duties/root-keeper.js'
+import { Engines } from './engines/engines.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
@@ -58,6 +60,7 @@ export class Manager {
   readonly #leadership: Leadership
   readonly #join: JoinServer
   readonly #mesh: Mesh
+  readonly #engines: Engines
   readonly #firstElection: FirstElection
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
@@ -91,6 +94,7 @@ export class Manager {
     this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known })
     const { tickMs } = options
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
+    this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
     this.control = new ControlServer(this.#controlWorld())
     this.#join = new JoinServer({
       store,
@@ -444,6 +448,7 @@ export class Manager {
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger }),
+      new ImageKeeper(this.store, clock, this.#engines),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
@@ -513,6 +518,7 @@ export class Manager {
     return {
       clock: o.clock,
       store: this.store,
+      engines: this.#engines,
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
       electionMs: o.electionTicks * o.tickMs,
       dial: o.dial,

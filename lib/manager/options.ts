@@ -11,6 +11,7 @@ import type { Availability } from '../model/node.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Storage } from '../storage/index.js'
 import type { ControlWorld } from './control/world.js'
+import type { SendToEngine } from './engines/engines.js'
 
 /** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
 export interface Founding {
@@ -64,6 +65,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   /** Connects to an address and hangs up; never rejects. */
   readonly dial: NonNullable<DispatcherWorld['dial']>
   /** Reads the logs of a task on another node. */
+  readonly sendToEngine: SendToEngine
   readonly remoteLogs: ControlWorld['agentLogs']
   readonly askTask?: ControlWorld['askTask']
 }

@@ -1,8 +1,10 @@
 /** A rejected task is tried on every suitable node before its restart policy may end the slot. Pure. */
+
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { couldRun, speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
+import { homesOfTask } from '../store/volume-queries.js'
 import { ViewCache } from './view-cache.js'
 
 /**
@@ -11,10 +13,11 @@ import { ViewCache } from './view-cache.js'
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
+  if (homesOfTask(view, last).length > 0) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {
-    if (tried.has(node.id) || !couldRun(node, spec)) continue
+    if (tried.has(node.id) || !couldRun(node, spec) || spec.task.localImage?.ids[node.name] === '') continue
     return firstMs !== undefined && firstMs < last.createdAtMs ? 'later' : 'now'
   }
   return undefined

@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf } from '../base/errors.js'
 import type { Op } from '../model/command.js'
-import { groupKeyOf, type PlacementReport, placementSteps, summaryOf } from '../scheduler/index.js'
+import { type PlacementReport, placementSteps, reportKeyOf, summaryOf } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from './chunks.js'
 import { planEnforcement } from './enforcer.js'
@@ -108,7 +108,7 @@ export class Reconciler {
   /** Why the last pass found no node for a task. Undefined if the task is not pending or has not been examined yet. */
   why(task: number): PlacementReport | undefined {
     const record = this.#deps.view().task(task)
-    return record?.observed === 'pending' ? this.#reports.get(groupKeyOf(record)) : undefined
+    return record?.observed === 'pending' ? this.#reports.get(reportKeyOf(this.#deps.view(), record)) : undefined
   }
 
   /** Explains why a task's start is delayed, and how many nodes died while running its earlier attempts. */

@@ -21,7 +21,7 @@ import { systemRandom } from './machine/system-world.js'
 import type { PeerGossip } from './membership/peer-gossip.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { ResolvedPeerOptions } from './options.js'
-import { managerCalls } from './rpc/manager-calls.js'
+import { engineSender, managerCalls } from './rpc/manager-calls.js'
 
 export interface ManagerPartWorld {
   readonly options: ResolvedPeerOptions
@@ -100,6 +100,7 @@ export class ManagerPart {
       localLogs,
       askTask: world.askTask,
       ...managerCalls(pool),
+      sendToEngine: engineSender(pool, clock, node, options.drivers),
     })
     return new ManagerPart(world, manager)
   }

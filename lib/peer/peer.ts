@@ -54,6 +54,7 @@ import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { askedJoin, askedPassphrase, type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
 import { type Part, Parts, startFailure, throwIfStopping } from './parts.js'
 import { RoleChange } from './role-change.js'
+import { callEngine, engineStoreHost } from './rpc/engine-calls.js'
 import { localLogs } from './rpc/local-logs.js'
 import { installHandlers } from './rpc/peer-handlers.js'
 import { taskAsker, taskHandler } from './rpc/task-access.js'
@@ -100,6 +101,7 @@ class RunningPeer implements Peer {
   readonly #ended: Deferred<unknown> = deferred<unknown>()
   readonly #handlers = new Map<string, RpcHandler>()
   readonly #relay: LinkCaller
+  readonly #caller: OwnCaller
   readonly #choice = new ManagerChoice(
     managersOf({
       self: () => this.id,
@@ -164,6 +166,7 @@ class RunningPeer implements Peer {
       detour: () => (this.#usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
+    this.#caller = caller
     this.#api = clusterOver(caller, this.#clock)
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
@@ -226,6 +229,15 @@ class RunningPeer implements Peer {
   }
   get configs() {
     return this.#api.configs
+  }
+  get images() {
+    return this.#api.images
+  }
+  get registries() {
+    return this.#api.registries
+  }
+  get volumes() {
+    return this.#api.volumes
   }
   get networks() {
     return this.#api.networks
@@ -379,6 +391,7 @@ class RunningPeer implements Peer {
       pool: () => this.#thePool(),
       clock: this.#clock,
       relay: this.#relay,
+      engine: (request, signal) => callEngine(this.#o.drivers, request, signal),
       meet: (question) => this.#comingIn.asked(question, this.#ownKeys()),
       localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
     })
@@ -661,6 +674,7 @@ class RunningPeer implements Peer {
     })
     this.#finder = finder
     const registered = deferred()
+    for (const { store } of this.#o.drivers) store?.connect(engineStoreHost(this.#caller, this.#known().cluster, this.id))
     this.#agent = new Agent({
       node: this.id,
       description: async () => describeNode(this.#o.drivers),

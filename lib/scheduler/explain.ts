@@ -1,7 +1,9 @@
 /** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
+
 import { assert } from '../base/assert.js'
 import { formatClaim } from '../model/port.js'
 import type { Resources } from '../model/resources.js'
+import type { VolumeHome } from '../store/volume-queries.js'
 import { type Filters, refusal } from './filters.js'
 import type { Group } from './groups.js'
 import type { HeldPort, NodeTable } from './node-table.js'
@@ -12,6 +14,7 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   /** `port` reads like `8080/tcp`. `service` names the service whose task has the port. */
   | { readonly kind: 'port'; readonly port: string; readonly service: string }
   | { readonly kind: 'runtime'; readonly obstacle: string }
+  | { readonly kind: 'volume'; readonly home: VolumeHome }
   | { readonly kind: 'driver'; readonly driver: string }
   | { readonly kind: 'constraint'; readonly constraint: string }
   /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
@@ -53,10 +56,11 @@ export function explain(
     const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
     const held = code === refusal.port ? filters.heldPort(row) : undefined
     const obstacle = code === refusal.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
-    const key = `${code} ${obstacle}${held?.service ?? constraint}`
+    const home = filters.volumeElsewhere(row)
+    const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? constraint}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, obstacle, constraint, held, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, obstacle, home, constraint, held, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
@@ -81,14 +85,16 @@ interface Tally {
   readonly code: number
   readonly obstacle: string
   readonly constraint: string
+  readonly home: VolumeHome | undefined
   readonly held: HeldPort | undefined
   nodes: number
   readonly names: string[]
   mostFree: number
 }
 
-function reasonOf({ code, obstacle, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
+function reasonOf({ code, obstacle, home, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
   const some = { nodes, names }
+  if (home !== undefined) return { kind: 'volume', home, ...some }
   if (held !== undefined) return { kind: 'port', port: formatClaim(held), service: held.service, ...some }
   switch (code) {
     case refusal.unknown:
@@ -141,6 +147,8 @@ export function describeReason(reason: PlacementReason): string {
       return `${nodes} not heard of yet`
     case 'runtime':
       return `on ${nodes} (${reason.names.join(', ')}) ${reason.obstacle}`
+    case 'volume':
+      return `${nodes} ${lack} the volume ${reason.home.volume}, which is on ${reason.home.nodeName}`
     case 'driver':
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':

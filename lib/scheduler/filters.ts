@@ -1,6 +1,8 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
 import { driverObstacle } from '../model/driver-status.js'
+
 import { claimsOfTask, type PortClaim } from '../model/port.js'
+import type { VolumeHome } from '../store/volume-queries.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'
 
@@ -20,6 +22,7 @@ export const refusal = {
   release: 11,
   port: 13,
   runtime: 14,
+  volume: 15,
 } as const
 
 /** The filters of one group. Masks are computed once, so checking a node takes constant time. */
@@ -52,6 +55,7 @@ export class Filters {
       if (statuses[row] !== status.open || this.#drivers[row] === 0 || this.#constraints[row] !== 0) continue
       if (this.#releases[row] === 0) continue
       if (this.runtimeObstacle(row) !== undefined) continue
+      if (this.volumeElsewhere(row) !== undefined) continue
       let most = size
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
@@ -69,6 +73,7 @@ export class Filters {
     const table = this.#table
     const { reserve } = this.#group.spec.task
     const { maxPerNode } = this.#group.spec.placement
+    if (this.volumeElsewhere(row) !== undefined) return refusal.volume
     if (table.status[row] !== status.open) return table.status[row]!
     if (this.#drivers[row] === 0) return refusal.driver
     if (this.#constraints[row] !== 0) return refusal.constraint
@@ -89,6 +94,11 @@ export class Filters {
   /** Why the node's driver takes no task of the group, if there is a reason. */
   runtimeObstacle(row: number): string | undefined {
     return driverObstacle(this.#table.nodes[row]!, this.#group.spec.task)
+  }
+
+  /** A volume of the group that is on another node. */
+  volumeElsewhere(row: number): VolumeHome | undefined {
+    return this.#group.homes?.find(({ node }) => node !== this.#table.nodes[row]?.id)
   }
 
   /** Text of the first constraint a node does not meet. */

@@ -1,9 +1,11 @@
 /** Identical tasks are placed together: a group is the pending tasks of one (service, spec version). */
+
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
 import type { View } from '../store/view.js'
+import type { VolumeHome } from '../store/volume-queries.js'
 
 export interface Group {
   readonly key: string
@@ -12,6 +14,8 @@ export interface Group {
   readonly spec: ResolvedServiceSpec
   /** Handles in slot order. */
   readonly tasks: readonly number[]
+  /** The bound volumes that all these tasks mount. */
+  readonly homes?: readonly VolumeHome[]
 }
 
 /** The key of a task's group, under which placement reports are stored. */

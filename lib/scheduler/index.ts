@@ -17,3 +17,4 @@ export {
   planPlacement,
 } from './scheduler.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
+export { reportKeyOf } from './volumes.js'

@@ -17,7 +17,7 @@ export const failuresMany = 5
 export const failuresWithinMs = 5 * 60_000
 
 /** Penalties for nodes with fewer than `failuresMany` failures. Nodes with a lower penalty are tried first. */
-const penaltyOf = { failure: 1, rejection: 2 } as const
+const penaltyOf = { failure: 1, rejection: 2, missingImage: 1_000_000 } as const
 
 /** Fills `table.penalty` for a group from its service's tasks: 0 for a node that has not failed. */
 export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iterable<Task>, nowMs: number): void {
@@ -36,6 +36,10 @@ export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iter
     const few = rejections.has(row) ? penaltyOf.rejection : penaltyOf.failure
     penalty[row] = failures < failuresMany ? few : penaltyOf.rejection + failures
   }
+  const ids = group.spec.task.localImage?.ids
+  if (ids === undefined) return
+  // A node that lacked the image at deploy is the last resort, however often the task fails elsewhere.
+  for (const [row, { name }] of table.nodes.entries()) if (ids[name] === '') penalty[row]! += penaltyOf.missingImage
 }
 
 /** The failures of this spec version that penalise a node, newest first, back to the first long gap between failures. */

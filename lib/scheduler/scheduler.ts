@@ -15,6 +15,7 @@ import { NodeTable } from './node-table.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
+import { VolumePlacer } from './volumes.js'
 
 export interface PlacementOptions {
   /** Called between steps. Returning true ends the plan early and sets `more`. */
@@ -100,6 +101,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   const then = partOf(groups, (handle) => homeless.has(handle))
   /** Each service's tasks per node after the first round. The view may not show that round's assignments yet. */
   const counts = new Map<string, Int32Array>()
+  const placer = new VolumePlacer(view, (group) => place(table, group, view, nowMs))
   let service: string | undefined
   for (const [index, group] of [...first, ...then].entries()) {
     if (group.service !== service) {
@@ -109,7 +111,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       else table.ofService.set(counted)
     }
     service = group.service
-    yield place(table, group, view, nowMs)
+    yield* placer.place(group)
   }
 }
 
@@ -143,7 +145,7 @@ function place(table: NodeTable, group: Group, view: View, nowMs: number): Place
   if (group.spec.mode.isGlobal) return placePinned(table, filters, group, view, nowMs)
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
-    fillPenalty(table, group, view.census(group.service).failures, nowMs)
+    fillPenalty(table, group, group.homes === undefined ? view.census(group.service).failures : [], nowMs)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     spread(table, preferences, placeable)
   }

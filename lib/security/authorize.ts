@@ -80,6 +80,20 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.secrets.list': operators,
   'control.secrets.update': operators,
   'control.secrets.remove': operators,
+  'control.images.pin': operators,
+  'control.builds.start': operators,
+  'control.builds.feed': operators,
+  'control.builds.read': operators,
+  'control.builds.end': operators,
+  'control.registries.login': operators,
+  'control.registries.logout': operators,
+  'control.registries.list': operators,
+  'control.volumes.list': operators,
+  'control.volumes.get': operators,
+  'control.volumes.remove': operators,
+  // No client reads a password back. The leader also checks that the node has a task that needs the image.
+  'control.images.credentials': { ...managers, worker: 'own' },
+  'control.images.progress': { ...managers, worker: 'own' },
   'control.configs.create': operators,
   'control.configs.get': operators,
   'control.configs.list': operators,
@@ -116,6 +130,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'ingress.ticket': peers,
 
   // Between managers, and from managers to workers.
+  'agent.engine': managers,
   'agent.logs': managers,
   'agent.task': managers,
   'raft.snapshot': managers,
@@ -134,8 +149,8 @@ export function authorize(role: LinkRole, verb: string): Reach | SkeinError<'ERR
  * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
 export function refuseToAsk(role: LinkRole, verb: string, asker: LinkRole): SkeinError | undefined {
-  if (role === 'manager' || verb === 'agent.logs' || verb === 'agent.task' || verb === 'join.managers') return undefined
   if (role === 'worker' && verb === 'ingress.ticket') return undefined
+  if (role === 'manager' || verb.startsWith('agent.') || verb === 'join.managers') return undefined
   if (role === 'worker' && verb.startsWith('control.')) {
     const own = authorize(asker, verb)
     if (own instanceof SkeinError) return own

@@ -9,6 +9,7 @@ import { forgetSlotsIfUnused, forgetSpecIfUnused } from './apply-service.js'
 import { claimVolumes, settleVolumes } from './apply-volume.js'
 import type { Draft } from './draft.js'
 import { slotKey } from './rows.js'
+import { homesOfTask } from './volume-queries.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -65,8 +66,16 @@ export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>
     const node = draft.tables.node(nodes[index] as string)
     if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
     if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
+    const [home] = homesOfTask(draft.tables, task)
     if (!claimVolumes(draft, task, node)) continue
-    observed(draft, { ...task, node: node.id }, { state: 'assigned', message: `placed on ${node.name}` })
+    observed(
+      draft,
+      { ...task, node: node.id },
+      {
+        state: 'assigned',
+        message: `placed on ${node.name}${home === undefined ? '' : `, which has the volume ${home.volume}`}`,
+      },
+    )
   }
 }
 

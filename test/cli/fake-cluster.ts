@@ -1,3 +1,4 @@
+import { imagesOver } from '../../lib/api/images.js'
 import type {
   CertificateAuthority,
   Cluster,
@@ -177,6 +178,14 @@ export function fakeCluster(state: FakeState): Cluster {
     duties: { list: needsPeers },
     singleton: needsPeers,
     cron: needsPeers,
+    // The fake has no registry, so every tag stays as it is.
+    ...imagesOver({
+      call: async (verb, params) => {
+        if (verb === 'images.pin' && 'spec' in params) return params.spec as never
+        throw new Error(`the fake cluster has no ${verb}`)
+      },
+      stream: () => lines() as never,
+    }),
     async *backup({ passphrase }) {
       heard('backup', passphrase)
       yield* state.backup

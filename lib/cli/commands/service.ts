@@ -96,7 +96,11 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   const { id, name, why } = await cluster.services.get(ref, session.call)
   if (why !== undefined) session.output.say(`${name}: ${why}`)
   const tasks = await cluster.tasks.list({ service: id }, session.call)
-  session.output.list({ ...tasks, items: inSlotOrder(tasks.items) }, taskColumns(session.world.clock.wallMs()), (task) => task.id)
+  session.output.list(
+    { ...tasks, items: inSlotOrder(tasks.items) },
+    taskColumns(session.world.clock.wallMs(), tasks.items),
+    (task) => task.id,
+  )
   return exitCodes.done
 }
 

@@ -90,7 +90,11 @@ async function ps(session: Session, stack: string): Promise<ExitCode> {
     version = Math.max(version, tasks.version)
     stale ||= tasks.stale
   }
-  session.output.list({ items: inSlotOrder(items), version, stale }, taskColumns(session.world.clock.wallMs()), ({ id }) => id)
+  session.output.list(
+    { items: inSlotOrder(items), version, stale },
+    taskColumns(session.world.clock.wallMs(), items),
+    ({ id }) => id,
+  )
   return exitCodes.done
 }
 

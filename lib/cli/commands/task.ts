@@ -23,10 +23,14 @@ export function addTaskCommands(program: Command, act: Act): void {
 
 const failed: ReadonlySet<TaskState> = new Set(['failed', 'rejected', 'orphaned'])
 
-export function taskColumns(nowMs: number): readonly Column<Task>[] {
+/** Shortens the digest to twelve digits, as Docker does. */
+const imageColumn: Column<Task> = { head: 'IMAGE', text: ({ image = '-' }) => image.replace(/(@\w+:\w{12})\w+/, '$1') }
+
+export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Column<Task>[] {
   return [
     { head: 'ID', text: ({ id }) => id },
     { head: 'NAME', text: ({ name }) => name },
+    ...(tasks.some(({ image }) => image !== undefined) ? [imageColumn] : []),
     { head: 'NODE', text: ({ nodeName, node }) => nodeName ?? node ?? '-' },
     { head: 'DESIRED', text: ({ desired }) => desired },
     { head: 'STATE', text: (task) => `${signOf(task)} ${task.observed}`, tone: toneOf },
@@ -70,7 +74,11 @@ async function list(session: Session, options: { readonly service?: string; read
     ...(options.node === undefined ? {} : { node: (await cluster.nodes.get(options.node, session.call)).id }),
   }
   const tasks = await cluster.tasks.list(filter, session.call)
-  session.output.list({ ...tasks, items: inSlotOrder(tasks.items) }, taskColumns(session.world.clock.wallMs()), ({ id }) => id)
+  session.output.list(
+    { ...tasks, items: inSlotOrder(tasks.items) },
+    taskColumns(session.world.clock.wallMs(), tasks.items),
+    ({ id }) => id,
+  )
   return exitCodes.done
 }
 

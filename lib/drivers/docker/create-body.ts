@@ -17,6 +17,7 @@ export interface Surroundings {
   readonly node: string
   readonly image: string
   readonly mounts: readonly Dockerode.MountSettings[]
+  readonly binds?: readonly string[]
   /** API 1.41 takes one network at creation. The others are connected before the start. */
   readonly network: Attachment | undefined
   /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
@@ -87,6 +88,7 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     IpcMode: container.ipcMode,
     PortBindings: portBindings(spec, around),
     Mounts: around.mounts,
+    Binds: around.binds,
     Init: container.init,
     ReadonlyRootfs: container.readOnly,
     Privileged: container.privileged,

@@ -13,6 +13,7 @@ import { ContainerUnit } from './container-unit.js'
 import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf, type Surroundings } from './create-body.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
+import { DockerStore } from './image-store.js'
 import { label, ofNode } from './labels.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
@@ -27,13 +28,15 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false
+  const store = new DockerStore(() => attached().engine)
   // Without a peer, as in the contract suite, the driver owns its containers under a random id.
   const attached = (): DockerDriver => {
-    driver ??= new DockerDriver(settings, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
+    driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
     return driver
   }
   return {
     name: 'docker',
+    store,
     attach(host) {
       if (isAttached)
         throw new SkeinError(
@@ -43,7 +46,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
         )
       isAttached = true
       void driver?.close()
-      driver = new DockerDriver(settings, host)
+      driver = new DockerDriver(settings, store, host)
     },
     status: () => attached().status(),
     describe: () => attached().describe(),
@@ -52,6 +55,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
     kept: () => attached().kept(),
     async close() {
       isAttached = false
+      await store.close()
       await driver?.close()
     },
   }
@@ -65,6 +69,7 @@ class DockerDriver {
   readonly #settings: DockerSettings
   readonly #host: DriverHost
   readonly #engine: Engine
+  readonly #store: DockerStore
   readonly #watch: EngineWatch
   readonly #networks: Networks
   readonly #files: PayloadFiles
@@ -78,7 +83,8 @@ class DockerDriver {
   readonly #pending = new Set<Promise<unknown>>()
   #hasLeftovers = false
 
-  constructor(settings: DockerSettings, host: DriverHost) {
+  constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
+    this.#store = store
     this.#settings = settings
     this.#host = host
     this.#engine = new Engine(settings.socket)
@@ -89,6 +95,10 @@ class DockerDriver {
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#shelf = new LogShelf({ dir: this.#dir, bytesMax: settings.logBytesMax, filesMax: settings.logFilesMax, endedBytesMax })
+  }
+
+  get engine(): Engine {
+    return this.#engine
   }
 
   status(): DriverStatus {
@@ -146,16 +156,19 @@ class DockerDriver {
     this.#tasks.add(task.id)
     try {
       const info = await this.#ready()
-      const image = admit(task, info, this.#settings)
+      admit(task, info, this.#settings)
       await this.#engine.client()
-      const imageHealth = await this.#imageHealth(image)
+      const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
+      const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
+      const { Mounts, Binds } = this.#store.mountsOf(task)
       const networks = await this.#networks.join(task)
       const files = await this.#files.write(task)
       const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
       const around = {
         node,
         image,
-        mounts: files.mounts,
+        mounts: [...Mounts, ...files.mounts],
+        binds: Binds,
         network: networks[0],
         forwardsPorts: hidesBridges(info),
         cpus: info.NCPU,
@@ -305,8 +318,8 @@ class DockerDriver {
   }
 }
 
-/** Returns the task's image if this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
-function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo, { allowPrivileged }: DockerSettings): string {
+/** Throws unless this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
+function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo, { allowPrivileged }: DockerSettings): void {
   if (image === undefined) throw new Error('the docker driver needs an image; set task.image')
   if (container?.privileged && !allowPrivileged)
     throw new Error('this node does not allow privileged containers; start its peer with --allow-privileged')
@@ -318,5 +331,4 @@ function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo
     throw new Error(
       `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`,
     )
-  return image
 }

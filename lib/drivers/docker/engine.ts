@@ -1,6 +1,6 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
 import { Agent, get, type IncomingMessage } from 'node:http'
-import type { Duplex } from 'node:stream'
+import type { Duplex, Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
@@ -17,6 +17,9 @@ export interface EngineVersion {
 export interface EngineRequest {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
   readonly body?: object
+  /** A tar archive to send instead of `body`. */
+  readonly file?: Readable
+  readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal | undefined
   /** For a stream, the deadline covers only its opening. Default two minutes. */
   readonly timeoutMs?: number
@@ -88,7 +91,13 @@ export class Engine {
   read<T>(path: string, request: EngineRequest = {}): Promise<T> {
     const prefix = path === '/version' || this.#api === undefined ? '' : `/v${this.#api}`
     return this.#within(request, async (signal) => {
-      const options = { socketPath: this.socket, path: prefix + withQuery(path, request), agent: this.#agent, signal }
+      const options = {
+        socketPath: this.socket,
+        path: prefix + withQuery(path, request),
+        headers: request.headers,
+        agent: this.#agent,
+        signal,
+      }
       const response = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on('error', reject))
       const body = (await json(response)) as T & { message?: string }
       if (response.statusCode === 200) return body
@@ -125,7 +134,15 @@ export class Engine {
     const { modem } = await this.client()
     const options = { _query: definedIn(request.query), _body: request.body ?? {} }
     return await this.#within(request, (abortSignal) => {
-      const dial = { ...how, path: `${path}?`, options, abortSignal, statusCodes: successes }
+      const dial = {
+        ...how,
+        path: `${path}?`,
+        options,
+        file: request.file,
+        headers: { ...request.headers },
+        abortSignal,
+        statusCodes: successes,
+      }
       return new Promise<T>((resolve, reject) => modem.dial(dial, (error, data) => (error ? reject(error) : resolve(data as T))))
     })
   }

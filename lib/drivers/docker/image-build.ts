@@ -1,9 +1,9 @@
 import { PassThrough } from 'node:stream'
-import type Dockerode from 'dockerode'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { parseImage } from '../../model/image.js'
 import type { BuildOutput, EngineCalls } from '../engine-store.js'
+import type { Engine } from './engine.js'
 import type { ImageLedger } from './image-ledger.js'
 import { transferFailureWords } from './image-pull.js'
 import { authHeader, type EngineEvent, eventsOf, failureOf, loginsHeader } from './image-requests.js'
@@ -29,8 +29,8 @@ class Build {
   #end: BuildOutput['end']
   #done: Promise<void> = Promise.resolve()
 
-  start(docker: Dockerode, ledger: ImageLedger, order: BuildOrder): void {
-    this.#done = this.#run(docker, ledger, order)
+  start(engine: Engine, ledger: ImageLedger, order: BuildOrder): void {
+    this.#done = this.#run(engine, ledger, order)
   }
 
   async feed(offset: number, data: Uint8Array): Promise<boolean> {
@@ -60,12 +60,12 @@ class Build {
   }
 
   /** Never rejects. */
-  async #run(docker: Dockerode, ledger: ImageLedger, order: BuildOrder): Promise<void> {
+  async #run(engine: Engine, ledger: ImageLedger, order: BuildOrder): Promise<void> {
     const bring = <T>(work: () => Promise<T>) =>
-      ledger.bring(docker, order.settings.image, undeployedMs, this.#cancelled.signal, work)
+      ledger.bring(engine, order.settings.image, undeployedMs, this.#cancelled.signal, work)
     try {
-      await bring(() => this.#build(docker, order))
-      this.#end = order.push ? { digest: await bring(() => this.#push(docker, order)) } : {}
+      await bring(() => this.#build(engine, order))
+      this.#end = order.push ? { digest: await bring(() => this.#push(engine, order)) } : {}
     } catch (error) {
       this.#end = { failure: failureOf(error).why }
     }
@@ -73,7 +73,7 @@ class Build {
     this.#wake()
   }
 
-  async #build(docker: Dockerode, { settings, logins }: BuildOrder): Promise<void> {
+  async #build(engine: Engine, { settings, logins }: BuildOrder): Promise<void> {
     const { image, dockerfile, args = {}, labels = {}, target, network, platform, noCache, pull } = settings
     const texts = { buildargs: JSON.stringify(args), labels: JSON.stringify(labels) }
     const query = {
@@ -88,15 +88,15 @@ class Build {
       ...texts,
     }
     const request = { query, headers: loginsHeader(logins), file: this.#context, signal: this.#cancelled.signal }
-    for await (const event of eventsOf(docker, '/build', request)) this.#print(event)
+    for await (const event of eventsOf(engine, '/build', request)) this.#print(event)
   }
 
-  async #push(docker: Dockerode, { settings, logins }: BuildOrder): Promise<string> {
+  async #push(engine: Engine, { settings, logins }: BuildOrder): Promise<string> {
     const { registry, repository, tag } = parseImage(settings.image)
     const request = { query: { tag }, headers: authHeader(registry, logins[registry]), signal: this.#cancelled.signal }
     let digest: string | undefined
     try {
-      for await (const event of eventsOf(docker, `/images/${registry}/${repository}/push`, request)) {
+      for await (const event of eventsOf(engine, `/images/${registry}/${repository}/push`, request)) {
         digest = /digest: (sha256:[0-9a-f]{64})/.exec(event.status ?? '')?.[1] ?? digest
         this.#print(event)
       }
@@ -130,7 +130,7 @@ const buildsMax = 32
 export class Builds {
   readonly #open = new Map<string, { readonly build: Build; readonly timer: NodeJS.Timeout }>()
 
-  start(docker: Dockerode, ledger: ImageLedger, order: BuildOrder): null {
+  start(engine: Engine, ledger: ImageLedger, order: BuildOrder): null {
     if (this.#open.has(order.build)) return null
     if (this.#open.size >= buildsMax)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {
@@ -138,7 +138,7 @@ export class Builds {
       })
     const build = new Build()
     this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })
-    build.start(docker, ledger, order)
+    build.start(engine, ledger, order)
     return null
   }
 

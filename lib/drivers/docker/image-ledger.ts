@@ -1,6 +1,6 @@
-import type Dockerode from 'dockerode'
+import { type Engine, ignoring } from './engine.js'
 import { isForeign, isKept, isMark, type ListedImage, markOf, namesOf, namesToDelete, spellingOf } from './image-marks.js'
-import { ask, inspectImage, unlessMissing } from './image-requests.js'
+import { inspectImage } from './image-requests.js'
 
 /** Marks the images that this cluster brings to an engine, and removes them when the leader no longer lists them. */
 export class ImageLedger {
@@ -23,10 +23,10 @@ export class ImageLedger {
   }
 
   /** Runs a pull, build or push of `name`, and marks the names that it added. An image that a user already had gets no mark. */
-  async bring<T>(docker: Dockerode, name: string, holdMs: number, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    const before = await ask<readonly ListedImage[]>(docker, '/images/json', { signal })
+  async bring<T>(engine: Engine, name: string, holdMs: number, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    const before = await engine.read<readonly ListedImage[]>('/images/json', { signal })
     const result = await work()
-    const image = await inspectImage(docker, name, signal)
+    const image = await inspectImage(engine, name, signal)
     if (image === undefined) throw new Error('the engine reported success, but does not have the image')
     this.hold(image.Id, holdMs)
     const was = before.find(({ Id }) => Id === image.Id)
@@ -34,33 +34,33 @@ export class ImageLedger {
     const known = was === undefined ? [] : namesOf(was)
     for (const added of [name, ...namesOf(image).filter((each) => !isMark(each) && !known.includes(each))]) {
       const [repo, tag] = markOf(this.#cluster(), image.Id, added).split(':')
-      await ask(docker, `/images/${image.Id}/tag`, { method: 'POST', query: { repo, tag }, signal })
+      await engine.call('POST', `/images/${image.Id}/tag`, { query: { repo, tag }, signal })
     }
     return result
   }
 
   /** Resolves with false if an unneeded image has to stay for now. */
-  prune(docker: Dockerode, keep: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const work = this.#pruning.then(() => this.#prune(docker, new Set(keep.map(spellingOf)), signal))
+  prune(engine: Engine, keep: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const work = this.#pruning.then(() => this.#prune(engine, new Set(keep.map(spellingOf)), signal))
     this.#pruning = work.catch(() => undefined) // the caller gets the error
     return work
   }
 
-  async #prune(docker: Dockerode, keep: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
+  async #prune(engine: Engine, keep: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
-    for (const image of await ask<readonly ListedImage[]>(docker, '/images/json', { signal })) {
+    for (const image of await engine.read<readonly ListedImage[]>('/images/json', { signal })) {
       const names = namesToDelete(this.#cluster(), image)
       if (names.length === 0) continue
       if (isKept(image, keep)) this.#heldUntilMs.delete(image.Id)
-      else if ((await hasContainers(docker, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
-      else for (const name of names) await ask(docker, `/images/${name}`, { method: 'DELETE', signal }).catch(unlessMissing)
+      else if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
+      else for (const name of names) await engine.call('DELETE', `/images/${name}`, { signal }).catch(ignoring(404))
     }
     return isDone
   }
 }
 
-async function hasContainers(docker: Dockerode, id: string, signal: AbortSignal): Promise<boolean> {
+async function hasContainers(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
   const query = { all: true, filters: JSON.stringify({ ancestor: [id] }) }
-  return (await ask<readonly unknown[]>(docker, '/containers/json', { query, signal })).length > 0
+  return (await engine.read<readonly unknown[]>('/containers/json', { query, signal })).length > 0
 }

@@ -1,14 +1,15 @@
 /** Answers the leader's questions while it resolves a tag. */
+
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
-import type Dockerode from 'dockerode'
 import { parseImage, readImage } from '../../model/image.js'
 import type { EngineCalls, RegistryAnswer } from '../engine-store.js'
-import { ask, authHeader, failureOf, inspectImage } from './image-requests.js'
+import type { Engine } from './engine.js'
+import { authHeader, failureOf, inspectImage } from './image-requests.js'
 
-export async function findImage(docker: Dockerode, image: string, signal: AbortSignal): Promise<EngineCalls['findImage'][1]> {
+export async function findImage(engine: Engine, image: string, signal: AbortSignal): Promise<EngineCalls['findImage'][1]> {
   const { registry, repository } = parseImage(image)
-  const found = await inspectImage(docker, image, signal)
+  const found = await inspectImage(engine, image, signal)
   if (found === undefined) return {}
   const digest = (found.RepoDigests ?? [])
     .map(readImage)
@@ -18,13 +19,13 @@ export async function findImage(docker: Dockerode, image: string, signal: AbortS
 
 /** The engine asks with its own certificates, mirrors and proxy, exactly as it would pull. */
 export async function askRegistry(
-  docker: Dockerode,
+  engine: Engine,
   { image, credentials }: EngineCalls['askRegistry'][0],
   signal: AbortSignal,
 ): Promise<RegistryAnswer> {
   const headers = authHeader(parseImage(image).registry, credentials)
   try {
-    const answer = await ask<{ Descriptor: { digest: string } }>(docker, `/distribution/${image}/json`, { headers, signal })
+    const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
     return { type: 'found', digest: answer.Descriptor.digest }
   } catch (error) {
     const { type, why } = failureOf(error)
@@ -37,8 +38,8 @@ interface RegistryConfig {
   readonly InsecureRegistryCIDRs?: readonly string[]
 }
 
-export async function isInsecure(docker: Dockerode, registry: string, signal: AbortSignal): Promise<boolean> {
-  const { RegistryConfig: config } = await ask<{ RegistryConfig?: RegistryConfig }>(docker, '/info', { signal })
+export async function isInsecure(engine: Engine, registry: string, signal: AbortSignal): Promise<boolean> {
+  const { RegistryConfig: config } = await engine.read<{ RegistryConfig?: RegistryConfig }>('/info', { signal })
   const named = config?.IndexConfigs?.[registry]
   if (named !== undefined) return named.Secure === false
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4')

@@ -1,7 +1,8 @@
 /** Pulls one image and reports the progress. */
-import type Dockerode from 'dockerode'
+
 import { type Credentials, parseImage, refusalWords } from '../../model/image.js'
 import type { EngineStoreHost } from '../engine-store.js'
+import type { Engine } from './engine.js'
 import { authHeader, type EngineEvent, eventsOf, failureOf } from './image-requests.js'
 
 /** Each report is a log entry. Commands give up after 60 s without one. */
@@ -33,7 +34,7 @@ export class PullProgress {
 }
 
 export async function pull(
-  docker: Dockerode,
+  engine: Engine,
   host: EngineStoreHost,
   image: string,
   platform: string | undefined,
@@ -47,7 +48,7 @@ export async function pull(
   // A pull that takes under a second is not worth a report.
   let reportAtMs = performance.now() + 1_000
   try {
-    const events = eventsOf(docker, '/images/create', {
+    const events = eventsOf(engine, '/images/create', {
       query: { fromImage: `${registry}/${repository}`, tag: digest ?? tag, platform },
       headers: authHeader(registry, credentials),
       signal: AbortSignal.any([signal, stalled.signal]),

@@ -1,19 +1,11 @@
 /** The engine's requests about images. Credentials travel in headers only, never in a URL that the engine might log. */
 
 import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
+import { addAbortSignal } from 'node:stream'
 import type Dockerode from 'dockerode'
-import { abortable } from '../../base/abort.js'
 import { messageOf } from '../../base/errors.js'
 import { type Credentials, dockerHub } from '../../model/image.js'
-
-export interface EngineRequest {
-  readonly method?: 'POST' | 'DELETE'
-  readonly query?: Readonly<Record<string, string | boolean | undefined>>
-  readonly headers?: Readonly<Record<string, string>>
-  readonly file?: Readable
-  readonly signal: AbortSignal
-}
+import { type Engine, type EngineRequest, ignoring } from './engine.js'
 
 /** One line of the engine's answer to a pull, push or build. */
 export interface EngineEvent {
@@ -24,24 +16,16 @@ export interface EngineEvent {
   readonly progressDetail?: { readonly current?: number; readonly total?: number }
 }
 
-/** Unlike most of dockerode's own methods for images and volumes, this request can be aborted. */
-export function ask<T>(docker: Dockerode, path: string, request: EngineRequest & { readonly isStream?: true }): Promise<T> {
-  const { method = 'GET', query = {}, signal: abortSignal, ...rest } = request
-  const search = new URLSearchParams()
-  for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, String(value))
-  // docker-modem cuts the last character from a path that has a query.
-  const target = search.size === 0 ? path : `${path}?${search.toString()}&`
-  const answered = new Promise<T>((resolve, reject) => {
-    const options = { ...rest, path: target, method, abortSignal, statusCodes: { 200: true, 201: true, 204: true } }
-    docker.modem.dial(options, (error, answer) => (error ? reject(error) : resolve(answer as T)))
-  })
-  // docker-modem never calls back if a response breaks off.
-  return abortable(answered, abortSignal, 'a request to the engine')
-}
+/** The engine answers a build only when it has received the whole context. */
+const openWithinMs = 3_600_000
 
 /** Throws the failures that the engine reports inside a successful response. */
-export async function* eventsOf(docker: Dockerode, path: string, request: EngineRequest): AsyncGenerator<EngineEvent> {
-  const input = await ask<Readable>(docker, path, { ...request, method: 'POST', isStream: true })
+export async function* eventsOf(
+  engine: Engine,
+  path: string,
+  request: EngineRequest & { readonly signal: AbortSignal },
+): AsyncGenerator<EngineEvent> {
+  const input = addAbortSignal(request.signal, await engine.stream('POST', path, { ...request, timeoutMs: openWithinMs }))
   try {
     for await (const line of createInterface({ input })) {
       if (line.trim() === '') continue
@@ -50,21 +34,17 @@ export async function* eventsOf(docker: Dockerode, path: string, request: Engine
       yield event
     }
   } finally {
-    input.destroy()
+    // A late error of the abandoned response is of no interest.
+    input.on('error', () => undefined).destroy()
   }
 }
 
 export function inspectImage(
-  docker: Dockerode,
+  engine: Engine,
   image: string,
   signal: AbortSignal,
 ): Promise<Dockerode.ImageInspectInfo | undefined> {
-  return ask<Dockerode.ImageInspectInfo>(docker, `/images/${image}/json`, { signal }).catch(unlessMissing)
-}
-
-/** A handler for `catch` that swallows only the engine's 404. */
-export function unlessMissing(error: unknown): undefined {
-  if ((error as { readonly statusCode?: number }).statusCode !== 404) throw error
+  return engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
 }
 
 export function authHeader(registry: string, credentials: Credentials | undefined): Record<string, string> {
@@ -95,9 +75,6 @@ const failureForms = [
 
 /** Classifies a failure by its text, because the engine reports most failures of a registry with status 500. */
 export function failureOf(error: unknown): { readonly type: (typeof failureForms)[number][0] | 'other'; readonly why: string } {
-  const why = messageOf(error)
-    .replace(/^\(HTTP code \d+\) \w+ - /, '')
-    .replace(/\s+/g, ' ')
-    .trim()
+  const why = messageOf(error).replace(/\s+/g, ' ').trim()
   return { type: failureForms.find(([, form]) => form.test(why))?.[0] ?? 'other', why }
 }

@@ -4,11 +4,12 @@ import { SkeinError } from '../../base/errors.js'
 import type { LocalImage } from '../../model/image.js'
 import type { Assigned } from '../driver.js'
 import type { EngineStore, EngineStoreHost } from '../engine-store.js'
+import type { Engine } from './engine.js'
 import { Builds } from './image-build.js'
 import { ImageLedger } from './image-ledger.js'
 import { askRegistry, findImage, isInsecure } from './image-lookup.js'
 import { pull } from './image-pull.js'
-import { ask, failureOf, inspectImage } from './image-requests.js'
+import { failureOf, inspectImage } from './image-requests.js'
 import { type EngineMounts, engineMounts, listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
@@ -30,7 +31,7 @@ const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' 
 
 /** The images and volumes of one Docker engine. */
 export class DockerStore implements EngineStore {
-  readonly #client: () => Promise<Dockerode>
+  readonly #engine: () => Engine
   /** The default serves a driver that is used without a peer. */
   #host: EngineStoreHost = { cluster: 'none', credentials: async () => undefined, progress: () => undefined }
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
@@ -39,20 +40,20 @@ export class DockerStore implements EngineStore {
   #platform: { readonly Os: string; readonly Arch: string } | undefined
 
   readonly calls: EngineStore['calls'] = {
-    findImage: async ({ image }, signal) => findImage(await this.#client(), image, signal),
-    askRegistry: async (question, signal) => askRegistry(await this.#client(), question, signal),
-    isInsecure: async ({ registry }, signal) => isInsecure(await this.#client(), registry, signal),
-    pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(await this.#client(), keep, signal) }),
-    startBuild: async (order) => this.#builds.start(await this.#client(), this.#ledger, order),
+    findImage: async ({ image }, signal) => findImage(this.#engine(), image, signal),
+    askRegistry: async (question, signal) => askRegistry(this.#engine(), question, signal),
+    isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
+    pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
+    startBuild: async (order) => this.#builds.start(this.#engine(), this.#ledger, order),
     feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     endBuild: ({ build }) => this.#builds.end(build),
-    listVolumes: async (_params, signal) => listVolumes(await this.#client(), this.#host.cluster, signal),
-    removeVolume: async ({ name }, signal) => removeVolume(await this.#client(), name, signal),
+    listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
+    removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
-  constructor(client: () => Promise<Dockerode>) {
-    this.#client = client
+  constructor(engine: () => Engine) {
+    this.#engine = engine
   }
 
   connect(host: EngineStoreHost): void {
@@ -66,15 +67,15 @@ export class DockerStore implements EngineStore {
   /** Pulls the task's image unless the engine has it. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
   async ensureImage({ id, spec }: Assigned, signal: AbortSignal): Promise<ReadyImage> {
     const { image = '', localImage, container: { platform } = {} } = spec
-    const docker = await this.#client()
+    const engine = this.#engine()
     try {
       await abortable(this.#ledger.settled, signal, 'pull')
       const ready =
         localImage === undefined
-          ? await this.#fetch(docker, image, platform, signal)
-          : await findLocal(docker, localImage, signal)
+          ? await this.#fetch(engine, image, platform, signal)
+          : await findLocal(engine, localImage, signal)
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
-      this.#platform ??= await ask<Dockerode.DockerVersion>(docker, '/version', { signal })
+      this.#platform ??= await engine.read<Dockerode.DockerVersion>('/version', { signal })
       const { Os, Arch } = this.#platform
       const wanted = platform ?? `${Os}/${Arch}`
       if (suits(ready.info, wanted)) return ready
@@ -89,21 +90,21 @@ export class DockerStore implements EngineStore {
     return this.#builds.close()
   }
 
-  async #fetch(docker: Dockerode, name: string, platform: string | undefined, signal: AbortSignal): Promise<ReadyImage> {
-    const present = await inspectImage(docker, name, signal)
+  async #fetch(engine: Engine, name: string, platform: string | undefined, signal: AbortSignal): Promise<ReadyImage> {
+    const present = await inspectImage(engine, name, signal)
     if (present !== undefined && (platform === undefined || suits(present, platform))) return { name, info: present }
-    await this.#sharePull(docker, name, platform, signal)
-    return { name, info: await ask(docker, `/images/${name}/json`, { signal }) }
+    await this.#sharePull(engine, name, platform, signal)
+    return { name, info: await engine.read(`/images/${name}/json`, { signal }) }
   }
 
   /** Tasks that need the same image share one pull. The pull is cancelled when the last of them stops waiting. */
-  async #sharePull(docker: Dockerode, image: string, platform: string | undefined, signal: AbortSignal): Promise<void> {
+  async #sharePull(engine: Engine, image: string, platform: string | undefined, signal: AbortSignal): Promise<void> {
     const key = `${image} ${platform}`
     let shared = this.#pulls.get(key)
     if (shared === undefined) {
       const abandoned = new AbortController()
-      const work = () => pull(docker, this.#host, image, platform, abandoned.signal)
-      shared = { abandoned, waiting: 0, done: this.#ledger.bring(docker, image, untilCreatedMs, abandoned.signal, work) }
+      const work = () => pull(engine, this.#host, image, platform, abandoned.signal)
+      shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }
       shared.done.catch(() => undefined) // the waiting tasks get the error, if any are left
       this.#pulls.set(key, shared)
     }
@@ -120,12 +121,12 @@ export class DockerStore implements EngineStore {
 }
 
 /** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
-async function findLocal(docker: Dockerode, { name, ids }: LocalImage, signal: AbortSignal): Promise<ReadyImage> {
+async function findLocal(engine: Engine, { name, ids }: LocalImage, signal: AbortSignal): Promise<ReadyImage> {
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
-  const tagged = await inspectImage(docker, name, signal)
+  const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }
   for (const id of pinned) {
-    const info = await inspectImage(docker, id, signal)
+    const info = await inspectImage(engine, id, signal)
     if (info !== undefined) return { name: id, info }
   }
   if (tagged !== undefined) return { name, info: tagged }

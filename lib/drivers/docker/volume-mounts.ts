@@ -1,10 +1,12 @@
 /** Translates a task's mounts for the engine, and lists and removes the engine's volumes. */
+
 import type Dockerode from 'dockerode'
 import { SkeinError } from '../../base/errors.js'
 import type { BindMount, Mount } from '../../model/mount.js'
 import { isOnNodeDisk } from '../../model/volume.js'
 import type { EngineVolume } from '../engine-store.js'
-import { ask, failureOf, unlessMissing } from './image-requests.js'
+import { type Engine, ignoring } from './engine.js'
+import { failureOf } from './image-requests.js'
 
 const clusterLabel = 'skein.cluster'
 
@@ -47,8 +49,8 @@ function longForm(mount: Mount, cluster: string): Dockerode.MountSettings {
 }
 
 /** Leaves out anonymous volumes, and driver options, which may hold passwords. */
-export async function listVolumes(docker: Dockerode, cluster: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
-  const { Volumes } = await ask<{ Volumes: readonly Dockerode.VolumeInspectInfo[] | null }>(docker, '/volumes', { signal })
+export async function listVolumes(engine: Engine, cluster: string, signal: AbortSignal): Promise<readonly EngineVolume[]> {
+  const { Volumes } = await engine.read<{ Volumes: readonly Dockerode.VolumeInspectInfo[] | null }>('/volumes', { signal })
   return (Volumes ?? [])
     .filter(({ Name }) => !/^[0-9a-f]{64}$/.test(Name))
     .map(({ Name, Driver, Mountpoint, Labels, Options }) => ({
@@ -62,9 +64,9 @@ export async function listVolumes(docker: Dockerode, cluster: string, signal: Ab
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, for example while a container uses the volume */
-export async function removeVolume(docker: Dockerode, name: string, signal: AbortSignal): Promise<null> {
+export async function removeVolume(engine: Engine, name: string, signal: AbortSignal): Promise<null> {
   try {
-    await ask(docker, `/volumes/${encodeURIComponent(name)}`, { method: 'DELETE', signal }).catch(unlessMissing)
+    await engine.call('DELETE', `/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
     return null
   } catch (error) {
     throw new SkeinError('ERR_SKEIN_PRECONDITION', failureOf(error).why, { what: 'volume' })

@@ -52,6 +52,7 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     updatedAt: new Date(task.observedAtMs),
     service: task.service,
     serviceName,
+    ...imageOf(view, task),
     slot: task.slot,
     generation: task.generation,
     specVersion: task.specVersion,
@@ -67,6 +68,13 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     away: isAway(view, task) || isLeftBehind(view, task),
     ...(isSuspended(view, task) && { suspended: true }),
   }
+}
+
+function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {
+  const { image, localImage } = view.spec(service, specVersion)?.task ?? {}
+  if (image === undefined) return undefined
+  const id = localImage?.ids[view.node(node)?.name ?? '']
+  return { image: typeof id === 'string' && id !== '' ? `${image}@${id}` : image }
 }
 
 /** True if the task should stop but its node is down, so its real state is unknown. */

@@ -11,6 +11,7 @@ import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.
 import { newTry, preDeployJobOf } from '../../orchestrator/index.js'
 import { resolveService, transact } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
+import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
@@ -18,13 +19,14 @@ import type { Handlers, Writer } from './writer.js'
 
 export interface ServiceVerbsWorld extends Writer {
   readonly store: Store
+  prepare(service: string, spec: ServiceSpec, head: CallHead): Promise<PreparedSpec>
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
 }
 
 type ServiceVerb = Exclude<Extract<keyof ControlVerbs, `services.${string}`>, 'services.ensure'>
 
-export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWorld): Handlers<ServiceVerb> {
+export function serviceVerbs({ store, prepare, submit, once, endpoints }: ServiceVerbsWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const shown = (ref: string): Service => presentService(view(), resolveService(view(), ref))
@@ -32,9 +34,9 @@ export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWor
     'services.create': async ({ spec: given }, head) => {
       const id = idFrom(head.requestId)
       await pauseIfLarge(given)
-      const spec = newServiceSpec(given)
+      const { spec, adopted } = await prepare(id, newServiceSpec(given), head)
       await pauseIfLarge(spec)
-      await submit([{ op: 'service.create', id, spec }], head)
+      await submit([{ op: 'service.create', id, spec }, ...adopted], head)
       return shown(id)
     },
     'services.get': async ({ ref }) => shown(ref),
@@ -46,10 +48,10 @@ export function serviceVerbs({ store, submit, once, endpoints }: ServiceVerbsWor
       await pauseIfLarge(given)
       const record = resolveService(view(), ref)
       checkName(record, given)
-      const spec = newServiceSpec(given, record.spec)
+      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), head)
       await pauseIfLarge(spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([update, ...newTry(view(), record.id)], head)
+      await submit([update, ...newTry(view(), record.id), ...adopted], head)
       return shown(record.id)
     },
     'services.restart': async ({ ref }, head) => {

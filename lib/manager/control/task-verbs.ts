@@ -1,4 +1,5 @@
 /** The verbs about tasks. All are read-only. */
+
 import type { ControlVerbs } from '../../api/control.js'
 import type { Task, Why } from '../../api/types.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -6,6 +7,7 @@ import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
+import { homesOfTask } from '../../store/volume-queries.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
 export interface TaskVerbsWorld extends LiveFacts {
@@ -200,6 +202,8 @@ function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   // Only `tasks.why` calls `waitsFor`, because it scans all tasks of the service.
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
-  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}`
+  const unmentioned = homesOfTask(view, record).filter(({ volume }) => !reason.includes(`volume ${volume}`))
+  const volumes = unmentioned.map(({ volume, nodeName }) => `; its volume ${volume} is on ${nodeName}`).join('')
+  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}`
   return { task, text, ...(placement && { placement }), history }
 }

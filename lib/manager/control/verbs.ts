@@ -1,9 +1,11 @@
 /** The handler of every control verb, collected from one file per noun. */
 
 import type { Verb } from '../../api/control.js'
+import { prepareSpec } from '../engines/prepare-spec.js'
 import { clusterVerbs } from './cluster-verbs.js'
 import { ensureVerb } from './ensure-verb.js'
 import { eventVerbs } from './event-verbs.js'
+import { imageVerbs } from './image-verbs.js'
 import { kvVerbs } from './kv-verbs.js'
 import { leaseVerbs } from './lease-verbs.js'
 import { networkVerbs } from './network-verbs.js'
@@ -12,6 +14,7 @@ import { payloadVerbs } from './payload-verbs.js'
 import { serviceVerbs } from './service-verbs.js'
 import { taskVerbs } from './task-verbs.js'
 import { topicVerbs } from './topic-verbs.js'
+import { volumeVerbs } from './volume-verbs.js'
 import type { ControlWorld } from './world.js'
 import { type Handlers, type Writer, writerOf } from './writer.js'
 
@@ -19,7 +22,14 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
   const { store } = world
   const view = () => store.view()
   const { submit, once } = writerOf(store)
-  const servicesOver = (submit: Writer['submit']) => serviceVerbs({ store, submit, once, endpoints: (id) => world.endpoints(id) })
+  const servicesOver = (submit: Writer['submit']) =>
+    serviceVerbs({
+      prepare: (id, spec, head) => prepareSpec(world, id, spec, head),
+      store,
+      submit,
+      once,
+      endpoints: (id) => world.endpoints(id),
+    })
   return {
     ...clusterVerbs(world, { submit, once }),
     ...nodeVerbs({
@@ -45,6 +55,8 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
       once,
       seal: (id, data) => world.sealSecret(id, data),
     }),
+    ...imageVerbs(world, { submit, once }),
+    ...volumeVerbs(world, { submit, once }),
     ...networkVerbs({ view, submit, once }),
     ...kvVerbs(store, { submit, once }),
   }

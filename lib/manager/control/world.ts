@@ -9,12 +9,14 @@ import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
+import type { Engines } from '../engines/engines.js'
 import type { LeaseWorld } from './lease-verbs.js'
 import type { LiveFacts } from './present.js'
 
 export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
+  readonly engines: Engines
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status

@@ -1,12 +1,15 @@
 /** A manager's outgoing calls to other peers, and its TCP probes. */
+
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
+import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { ManagerOptions } from '../../manager/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { systemClock } from '../machine/system-world.js'
+import { callEngine } from './engine-calls.js'
 
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | 'dial'>
 /** A live machine answers a connection attempt within this time. */
@@ -41,6 +44,19 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
       )) as never,
     forwardStream: (to, verb, params, signal) =>
       pool.stream(to, `control.${verb}`, { params, forwarded: true }, { ...(signal && { signal }) }) as AsyncIterable<never>,
+  }
+}
+
+export function engineSender(
+  pool: LinkPool,
+  clock: Clock,
+  self: string,
+  drivers: readonly RuntimeDriver[],
+): ManagerOptions['sendToEngine'] {
+  return async (to, request, deadlineMs, signal) => {
+    if (to === self) return await callEngine(drivers, request, signal)
+    await linked(pool, clock, to, signal)
+    return await pool.call(to, 'agent.engine', request, { deadlineMs, signal })
   }
 }
 

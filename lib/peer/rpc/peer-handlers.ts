@@ -26,6 +26,7 @@ export interface HandlerWorld {
   readonly clock: Clock
   /** How a worker passes its clients' calls on. */
   readonly relay: ControlCaller
+  engine(request: unknown, signal: AbortSignal): Promise<unknown>
   /** Handles `join.meet` from a peer that holds a founding token. */
   meet(question: unknown): Promise<unknown>
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
@@ -108,6 +109,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     manager().desk.trustNews(mustRenew(identity) ? 'stranger' : 'member', signal),
   )
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
+  handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)
     return world.localLogs(task, readStreamParams('logs', request), signal)

@@ -1,0 +1,72 @@
+/** The control verbs for images, registries and volumes. */
+import * as v from 'valibot'
+import type { BuildOutput, BuildSettings, EngineCalls } from '../drivers/engine-store.js'
+import type { Credentials } from '../model/image.js'
+import type { ServiceSpec } from '../model/service.js'
+import { mapOf } from '../model/validate.js'
+import type { BuiltImage, LoginSpec, Registry, Volume } from './image-types.js'
+import type { List } from './types.js'
+
+type OnNode<Params> = Params & { readonly node: string }
+
+export interface ImageVerbs {
+  'images.pin': [{ readonly spec: ServiceSpec }, ServiceSpec]
+  /** Called by the node `ref` when it is about to pull the image for one of its tasks. */
+  'images.credentials': [{ readonly ref: string; readonly image: string }, Credentials | null]
+  'images.progress': [{ readonly ref: string; readonly image: string; readonly words: string }, null]
+  /** `node` is the preferred builder. `registries` are those of the base images. */
+  'builds.start': [
+    OnNode<{ readonly settings: BuildSettings; readonly registries: readonly string[] }>,
+    Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string },
+  ]
+  'builds.feed': [OnNode<EngineCalls['feedBuild'][0]>, boolean]
+  'builds.read': [OnNode<EngineCalls['readBuild'][0]>, BuildOutput]
+  'builds.end': [OnNode<EngineCalls['endBuild'][0]>, null]
+  'registries.login': [Required<LoginSpec>, Registry & { readonly unchecked?: string }]
+  'registries.logout': [{ readonly registry: string }, null]
+  'registries.list': [Record<never, never>, List<Registry>]
+  'volumes.list': [Record<never, never>, List<Volume>]
+  'volumes.get': [{ readonly name: string }, Volume]
+  'volumes.remove': [{ readonly name: string; readonly force: boolean }, null]
+}
+
+const short = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(512))
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const texts = v.optional(mapOf(v.string(), v.string()))
+const ofBuild = { node: short, build: short }
+/** Service account keys, which some registries take as passwords, have a few thousand characters. */
+export const passwordCharsMax = 16_384
+
+/** `images.pin` is listed with the other verbs that take a spec. */
+export const imageSchemas = {
+  'images.credentials': v.strictObject({ ref: short, image: short }),
+  'images.progress': v.strictObject({ ref: short, image: short, words: short }),
+  'builds.start': v.strictObject({
+    node: short,
+    registries: v.array(short),
+    settings: v.strictObject({
+      image: short,
+      dockerfile: short,
+      args: texts,
+      labels: texts,
+      target: v.optional(short),
+      network: v.optional(short),
+      platform: v.optional(short),
+      noCache: v.optional(v.boolean()),
+      pull: v.optional(v.boolean()),
+    }),
+  }),
+  'builds.feed': v.strictObject({ ...ofBuild, offset: count, data: v.instance(Uint8Array) }),
+  'builds.read': v.strictObject({ ...ofBuild, from: count }),
+  'builds.end': v.strictObject(ofBuild),
+  'registries.login': v.strictObject({
+    registry: short,
+    username: short,
+    password: v.pipe(v.string(), v.maxLength(passwordCharsMax)),
+  }),
+  'registries.logout': v.strictObject({ registry: short }),
+  'registries.list': v.strictObject({}),
+  'volumes.list': v.strictObject({}),
+  'volumes.get': v.strictObject({ name: short }),
+  'volumes.remove': v.strictObject({ name: short, force: v.boolean() }),
+} as const

@@ -1,0 +1,43 @@
+import type { Command } from 'commander'
+import type { Volume } from '../../api/image-types.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import type { Column } from '../print.js'
+import type { Session } from '../session.js'
+import { removeEach } from './remove-each.js'
+
+export function addVolumeCommands(program: Command, act: Act): void {
+  const volume = program.command('volume').description('named volumes of containers, and the nodes that have their data')
+  const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
+  add('ls', 'list the volumes').action(act(list))
+  add('inspect <volume>', 'everything about one volume, as JSON').action(act(inspect))
+  add('rm <volume...>', 'delete volumes that no service uses, with their data')
+    .option('-f, --force', 'forget a volume whose node is down or gone; its services start again with an empty one')
+    .action(act(remove))
+}
+
+const columns: readonly Column<Volume>[] = [
+  { head: 'NAME', text: ({ name }) => name },
+  { head: 'DRIVER', text: ({ copies }) => copies[0]?.driver ?? '-' },
+  { head: 'NODE', text: ({ nodeName }) => nodeName ?? '(unbound)' },
+  { head: 'SERVICES', text: ({ services }) => services.join(', ') || '-' },
+]
+
+async function list(session: Session): Promise<ExitCode> {
+  session.output.list(await (await session.cluster()).volumes.list(session.call), columns, ({ name }) => name)
+  return exitCodes.done
+}
+
+async function inspect(session: Session, name: string): Promise<ExitCode> {
+  session.output.whole(await (await session.cluster()).volumes.get(name, session.call))
+  return exitCodes.done
+}
+
+async function remove(
+  session: Session,
+  names: readonly string[],
+  { force = false }: { readonly force?: boolean },
+): Promise<ExitCode> {
+  const { volumes } = await session.cluster()
+  return removeEach(session, names, (name) => volumes.remove(name, { ...session.call, force }))
+}

@@ -1,0 +1,92 @@
+/** The verbs about images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
+import type { ImageVerbs } from '../../api/image-control.js'
+import { toBytes } from '../../base/bytes.js'
+import { SkeinError } from '../../base/errors.js'
+import { parseImage, parseRegistry, pullingWords } from '../../model/image.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { Node } from '../../model/node.js'
+import { rank, type Task } from '../../model/task.js'
+import { invalid } from '../../model/validate.js'
+import type { View } from '../../store/view.js'
+import type { Engines } from '../engines/engines.js'
+import { credentialsFor, isInsecure, pinImage } from '../engines/pin-image.js'
+import { idFrom } from './object-id.js'
+import type { ControlWorld } from './world.js'
+import type { Handlers, Writer } from './writer.js'
+
+const loginCheckMs = 6_000
+
+export function imageVerbs(
+  world: ControlWorld,
+  { submit, once }: Writer,
+): Handlers<Exclude<keyof ImageVerbs, `volumes.${string}`>> {
+  const { engines, store } = world
+  return {
+    'images.pin': async ({ spec }, { deadlineMs }) => await pinImage(world, newServiceSpec(spec), deadlineMs),
+    'images.credentials': async ({ ref, image }) => {
+      if (tasksAwaiting(store.view(), ref, image).length === 0) return null
+      return credentialsFor(world, parseImage(image).registry) ?? null
+    },
+    'images.progress': async ({ ref, image, words }, head) => {
+      const tasks = tasksAwaiting(store.view(), ref, image).map(({ handle }) => handle)
+      if (tasks.length > 0)
+        await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], head)
+      return null
+    },
+    'builds.start': async ({ node: asked, settings, registries }, { requestId, deadlineMs }) => {
+      const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
+      if (digest !== undefined) throw invalid('image', 'a build cannot choose its digest; name a tag', settings.image)
+      // `team/app` means Docker Hub, where a push needs a login.
+      const push = namesRegistry || (settings.image.includes('/') && store.view().registry(registry) !== undefined)
+      const logins = [...registries, ...(push ? [registry] : [])].flatMap((each) => {
+        const credentials = credentialsFor(world, each)
+        return credentials === undefined ? [] : [[each, credentials] as const]
+      })
+      const node = builderOf(engines, asked)
+      const build = idFrom(requestId)
+      await engines.ask(node.id, 'startBuild', { build, settings, push, logins: Object.fromEntries(logins) }, deadlineMs)
+      return { build, node: node.id, nodeName: node.name }
+    },
+    'builds.feed': ({ node, ...params }, head) => engines.ask(node, 'feedBuild', params, head.deadlineMs, head.signal),
+    'builds.read': ({ node, ...params }, head) => engines.ask(node, 'readBuild', params, head.deadlineMs, head.signal),
+    'builds.end': ({ node, ...params }, head) => engines.ask(node, 'endBuild', params, head.deadlineMs),
+    'registries.login': async ({ registry, ...credentials }, head) => {
+      const id = parseRegistry(registry)
+      const { username, password } = credentials
+      const { checkLogin } = await import('../../images/index.js')
+      const refusal = await engines.within(Math.min(loginCheckMs, head.deadlineMs / 2), async (signal) =>
+        checkLogin(id, { credentials, signal, isInsecure: await isInsecure(engines, id) }),
+      )
+      if (refusal?.type === 'denied') {
+        const words = `${id} refuses the login of ${username} (${refusal.why}); check the user name and the password`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login' })
+      }
+      await submit([{ op: 'registry.login', id, username, sealed: world.sealSecret(id, toBytes(password)) }], head)
+      const updatedAt = new Date(store.view().registry(id)?.updatedAtMs ?? world.clock.wallMs())
+      return { registry: id, username, updatedAt, ...(refusal && { unchecked: refusal.why }) }
+    },
+    'registries.logout': ({ registry }, head) =>
+      once(head, () => submit([{ op: 'registry.logout', id: parseRegistry(registry) }], head)),
+    'registries.list': async () => {
+      const logins = [...store.view().registries()]
+      const items = logins.map(({ id, username, updatedAtMs }) => ({ registry: id, username, updatedAt: new Date(updatedAtMs) }))
+      return { items, version: store.view().version, stale: false }
+    },
+  }
+}
+
+/** The node's tasks with this image that have not started. A task that was `ready` prepares again after a restart of its peer. */
+function tasksAwaiting(view: View, node: string, image: string): readonly Task[] {
+  return [...view.tasksOfNode(node)].filter(
+    (task) => rank(task.observed) <= rank('ready') && view.spec(task.service, task.specVersion)?.task.image === image,
+  )
+}
+
+/** If the node that was asked has no engine, the first active node with an engine builds. */
+function builderOf(engines: Engines, asked: string): Node {
+  const nodes = engines.nodes()
+  const node = nodes.find(({ id }) => id === asked) ?? nodes.find(({ availability }) => availability === 'active')
+  if (node !== undefined) return node
+  const words = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine' })
+}

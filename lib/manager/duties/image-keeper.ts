@@ -1,0 +1,88 @@
+import type { Clock } from '../../base/clock.js'
+import type { Store } from '../../store/store.js'
+import type { View } from '../../store/view.js'
+import type { Engines } from '../engines/engines.js'
+import type { Duty } from './leadership.js'
+
+/** The pause before a round, which gathers changes. It doubles up to `idleMs` while a node has images left that it cannot remove. */
+const firstPauseMs = 1_000
+/** A round at this interval finds images that were built but never deployed. */
+const idleMs = 3_600_000
+const pruneWithinMs = 120_000
+
+/** The references and ids of the images of each service's present, previous and kept versions. Pure. */
+function neededImages(view: View): readonly string[] {
+  const needed = new Set<string>()
+  for (const service of view.services()) {
+    for (const spec of [service.spec, service.previous]) {
+      const { image = '', localImage } = spec?.task ?? {}
+      for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
+    }
+  }
+  return [...needed].sort()
+}
+
+/** Sends the list of needed images to every engine. Each node then removes the other images that the cluster brought. */
+export class ImageKeeper implements Duty {
+  readonly name = 'images'
+  readonly #store: Pick<Store, 'view' | 'onChange'>
+  readonly #clock: Clock
+  readonly #engines: Engines
+  readonly #stopping = new AbortController()
+  /** The nodes that have nothing left to remove under the list `#sent`. */
+  readonly #clean = new Set<string>()
+  #sent = ''
+  #pauseMs = idleMs
+  #cancel: (() => void) | undefined
+  #unsubscribe: (() => void) | undefined
+  #work: Promise<void> = Promise.resolve()
+
+  constructor(store: Pick<Store, 'view' | 'onChange'>, clock: Clock, engines: Engines) {
+    this.#store = store
+    this.#clock = clock
+    this.#engines = engines
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#store.onChange((changes) => {
+      for (const change of changes) {
+        // A service may come and go between two rounds, which leaves the list as it was.
+        if (change.kind === 'service' && change.type === 'removed' && change.was.spec.task.image !== undefined) this.#sent = ''
+        if (change.kind === 'service' || change.kind === 'node') this.#schedule(firstPauseMs)
+      }
+    })
+    this.#schedule(firstPauseMs)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#unsubscribe?.()
+    this.#cancel?.()
+    await this.#work
+  }
+
+  /** Keeps a timer that has a shorter pause. */
+  #schedule(pauseMs: number): void {
+    if (this.#stopping.signal.aborted || (this.#cancel !== undefined && this.#pauseMs <= pauseMs)) return
+    this.#cancel?.()
+    this.#pauseMs = pauseMs
+    this.#cancel = this.#clock.after(pauseMs, () => {
+      this.#cancel = undefined
+      this.#work = this.#work.then(() => this.#round(pauseMs))
+    })
+  }
+
+  async #round(pauseMs: number): Promise<void> {
+    const { signal } = this.#stopping
+    const nodes = this.#engines.nodes()
+    if (nodes.length === 0 || signal.aborted) return
+    const keep = neededImages(this.#store.view())
+    const list = JSON.stringify(keep)
+    if (list !== this.#sent || pauseMs === idleMs) this.#clean.clear()
+    this.#sent = list
+    const due = nodes.filter(({ id }) => !this.#clean.has(id))
+    for (const { node, answer } of await this.#engines.askAll(due, 'pruneImages', { keep }, pruneWithinMs, signal))
+      if (answer.isDone) this.#clean.add(node.id)
+    this.#schedule(due.every(({ id }) => this.#clean.has(id)) ? idleMs : Math.min(idleMs, 2 * pauseMs))
+  }
+}

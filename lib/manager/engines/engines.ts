@@ -1,0 +1,125 @@
+import * as v from 'valibot'
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
+import { meetsConstraints } from '../../model/constraints.js'
+import { digestForm } from '../../model/image.js'
+import type { Node } from '../../model/node.js'
+import type { View } from '../../store/view.js'
+
+export interface EngineRequest {
+  readonly method: EngineMethod
+  readonly params: object
+}
+
+export type SendToEngine = (node: string, request: EngineRequest, deadlineMs: number, signal: AbortSignal) => Promise<unknown>
+
+export interface Answered<M extends EngineMethod> {
+  readonly node: Node
+  readonly answer: EngineCalls[M][1]
+}
+
+const digest = v.pipe(v.string(), v.regex(digestForm))
+const words = v.string()
+
+/** Workers are not trusted, and parts of their answers end up in specs. */
+const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
+  findImage: v.object({ id: v.exactOptional(digest), digest: v.exactOptional(digest) }),
+  askRegistry: v.union([
+    v.object({ type: v.literal('found'), digest }),
+    v.object({ type: v.picklist(['missing', 'denied', 'unreachable']), why: words }),
+  ]),
+  isInsecure: v.boolean(),
+  pruneImages: v.object({ isDone: v.boolean() }),
+  startBuild: v.null(),
+  feedBuild: v.boolean(),
+  readBuild: v.object({
+    lines: v.array(words),
+    next: v.number(),
+    end: v.exactOptional(v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(words) })),
+  }),
+  endBuild: v.null(),
+  listVolumes: v.array(
+    v.object({
+      name: words,
+      driver: words,
+      mountpoint: words,
+      labels: v.record(words, words),
+      isOnNodeDisk: v.boolean(),
+      isOurs: v.boolean(),
+    }),
+  ),
+  removeVolume: v.null(),
+}
+
+/** The leader's access to the container engines of the nodes. */
+export class Engines {
+  readonly #view: () => View
+  readonly #clock: Clock
+  readonly #send: SendToEngine
+
+  constructor(view: () => View, clock: Clock, send: SendToEngine) {
+    this.#view = view
+    this.#clock = clock
+    this.#send = send
+  }
+
+  /** The ready nodes that have an engine and meet the constraints, managers first. */
+  nodes(constraints: readonly string[] = []): readonly Node[] {
+    return [...this.#view().nodes()]
+      .filter(
+        (node) => node.state === 'ready' && node.description?.drivers.includes('docker') && meetsConstraints(node, constraints),
+      )
+      .sort((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'))
+  }
+
+  /** @throws {SkeinError} Always ERR_SKEIN_PRECONDITION, because callers would take a link error for the loss of the leader. */
+  async ask<M extends EngineMethod>(
+    node: string,
+    method: M,
+    params: EngineCalls[M][0],
+    withinMs: number,
+    stop?: AbortSignal,
+  ): Promise<EngineCalls[M][1]> {
+    return await this.within(withinMs, async (overdue) => {
+      const signal = stop === undefined ? overdue : AbortSignal.any([overdue, stop])
+      try {
+        return v.parse(
+          answers[method],
+          await abortable(this.#send(node, { method, params }, Math.ceil(withinMs), signal), signal, method),
+        )
+      } catch (cause) {
+        const why = overdue.aborted ? 'no answer in time' : messageOf(cause)
+        const name = this.#view().node(node)?.name ?? node
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `the engine of ${name}: ${why}`, { what: 'engine' }, { cause })
+      }
+    })
+  }
+
+  /** Asks the nodes at once, and leaves out those that fail. */
+  async askAll<M extends EngineMethod>(
+    nodes: readonly Node[],
+    method: M,
+    params: EngineCalls[M][0],
+    withinMs: number,
+    stop?: AbortSignal,
+  ): Promise<readonly Answered<M>[]> {
+    const asked = nodes.map(async (node) => ({ node, answer: await this.ask(node.id, method, params, withinMs, stop) }))
+    return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
+  }
+
+  /** Runs `work` with a signal that aborts after `withinMs`. */
+  async within<T>(withinMs: number, work: (overdue: AbortSignal) => Promise<T>): Promise<T> {
+    const overdue = new AbortController()
+    const cancel = this.#clock.after(withinMs, () => overdue.abort())
+    try {
+      return await work(overdue.signal)
+    } finally {
+      cancel()
+    }
+  }
+}
+
+/** How long an engine may take to look something up. A hanging engine delays a deploy by this much. */
+export const lookUpMs = 2_500

@@ -1,0 +1,36 @@
+/** Connects a node's container engine with the leader, in both directions. */
+import * as v from 'valibot'
+import { headOf } from '../../api/call-options.js'
+import type { ControlCaller } from '../../api/control.js'
+import { SkeinError } from '../../base/errors.js'
+import type { RuntimeDriver } from '../../drivers/driver.js'
+import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
+import { read } from './read-parameters.js'
+
+const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) })
+
+/** Handles `agent.engine`. Only managers may call it, and they have validated the parameters. */
+export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
+  const { method, params } = read(requestSchema, request)
+  const calls = drivers.find(({ store }) => store !== undefined)?.store?.calls
+  if (calls === undefined || !Object.hasOwn(calls, method))
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, { what: 'engine' })
+  return await calls[method as EngineMethod](params as never, signal)
+}
+
+/** Long enough for an election, so that a leader change does not reject a task. */
+const credentialsWithinMs = 30_000
+
+export function engineStoreHost(caller: ControlCaller, cluster: string, ref: string): EngineStoreHost {
+  return {
+    cluster,
+    async credentials(image, signal) {
+      const head = headOf('pull', { signal, deadlineMs: credentialsWithinMs })
+      return (await caller.call('images.credentials', { ref, image }, head)) ?? undefined
+    },
+    progress(image, words) {
+      // The next report replaces a lost one.
+      caller.call('images.progress', { ref, image, words }, headOf('pull', undefined)).catch(() => undefined)
+    },
+  }
+}

@@ -1,0 +1,83 @@
+/** Places the tasks that have named volumes: each goes to the node that has its data. Pure. */
+import type { Task } from '../model/task.js'
+import { boundVolumesOf } from '../model/volume.js'
+import type { View } from '../store/view.js'
+import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/volume-queries.js'
+import { type Group, groupKeyOf } from './groups.js'
+import type { PlacementStep } from './scheduler.js'
+
+/** The key of the report that explains a pending task. Slots with different volumes wait for different reasons. */
+export function reportKeyOf(view: View, task: Task): string {
+  return keyWith(groupKeyOf(task), homesOfTask(view, task))
+}
+
+function keyWith(groupKey: string, homes: readonly VolumeHome[]): string {
+  return [groupKey, ...homes.map(({ volume }) => volume)].join(' ')
+}
+
+/** Splits groups by volume during one pass. */
+export class VolumePlacer {
+  readonly #view: View
+  readonly #place: (group: Group) => PlacementStep
+  /** The volumes that this pass has bound. The view shows them only after the assignments are applied. */
+  readonly #claimed = new Map<string, VolumeHome>()
+
+  constructor(view: View, place: (group: Group) => PlacementStep) {
+    this.#view = view
+    this.#place = place
+  }
+
+  *place(group: Group): Generator<PlacementStep, void> {
+    const ofFirstSlot = boundVolumesOf(group.spec, group.service, 1)
+    if (ofFirstSlot.length === 0) return yield this.#place(group)
+    const unbound = yield* this.#placeBound(group)
+    if (unbound.length === 0) return
+    const isShared = boundVolumesOf(group.spec, group.service, 2).some(
+      (name) => ofFirstSlot.includes(name) && this.#mayBind(name),
+    )
+    // If the slots share a volume, the first task chooses the node for all.
+    yield this.#placeAndClaim({ ...group, tasks: isShared ? unbound.slice(0, 1) : unbound })
+    if (isShared) yield* this.#placeBound({ ...group, tasks: unbound.slice(1) })
+  }
+
+  /** Places the tasks that have a bound volume, and returns the others. */
+  *#placeBound(group: Group): Generator<PlacementStep, readonly number[]> {
+    const parts = new Map<string, number[]>()
+    for (const handle of group.tasks) {
+      const key = keyWith(group.key, this.#homesOf(handle))
+      if (!parts.has(key)) parts.set(key, [])
+      parts.get(key)?.push(handle)
+    }
+    for (const [key, tasks] of parts)
+      if (key !== group.key) yield this.#placeAndClaim({ ...group, key, tasks, homes: this.#homesOf(tasks[0] as number) })
+    // The tasks just placed may have bound a volume that the remaining tasks share.
+    const rest = parts.get(group.key) ?? []
+    return rest.length === group.tasks.length ? rest : yield* this.#placeBound({ ...group, tasks: rest })
+  }
+
+  #placeAndClaim(group: Group): PlacementStep {
+    const step = this.#place(group)
+    for (const op of step.ops) {
+      if (op.op !== 'tasks.assign') continue
+      for (const [index, node] of op.nodes.entries()) {
+        const nodeName = this.#view.node(node)?.name ?? node
+        for (const volume of this.#volumesOf(op.tasks[index] as number))
+          if (this.#mayBind(volume)) this.#claimed.set(volume, { volume, node, nodeName })
+      }
+    }
+    return step
+  }
+
+  #mayBind(volume: string): boolean {
+    return this.#view.volume(volume) === undefined
+  }
+
+  #homesOf(handle: number): readonly VolumeHome[] {
+    return this.#volumesOf(handle).flatMap((volume) => homeOf(this.#view, volume) ?? this.#claimed.get(volume) ?? [])
+  }
+
+  #volumesOf(handle: number): readonly string[] {
+    const task = this.#view.task(handle)
+    return task === undefined ? [] : boundVolumesOfTask(this.#view, task)
+  }
+}
