@@ -7,6 +7,7 @@ import { pause } from '../base/pause.js'
 import { pullingWords } from '../model/image.js'
 import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
+import { lastingRejectionOf } from './lasting-rejection.js'
 import {
   exhaustedError,
   notConvergedText,
@@ -228,7 +229,7 @@ class GoalTracker {
       outlook,
       isStale: stale,
       leaderMs: atMs,
-      failure: exhausted ? exhaustedError(service, exhausted) : jobFailure(service),
+      failure: exhausted ? exhaustedError(service, exhausted) : (jobFailure(service) ?? lastingRejectionOf(service, items)),
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
     }

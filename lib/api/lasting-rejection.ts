@@ -1,0 +1,30 @@
+import { SkeinError } from '../base/errors.js'
+import { lastingRejection } from '../model/image.js'
+import type { Service, Task } from './types.js'
+
+/**
+ * Ends a wait early if a slot cannot start for a reason that only the user can remove, such as a missing image. A slot returns to
+ * a node that rejected it only when no other node is left, so the second rejection there is final. Pure.
+ */
+export function lastingRejectionOf(
+  { name, specVersion, running, desired }: Service,
+  tasks: readonly Task[],
+): SkeinError | undefined {
+  const current = tasks.filter((task) => task.specVersion === specVersion && task.desired !== 'remove')
+  const started = new Set(
+    current.filter(({ observed }) => ['starting', 'running', 'complete'].includes(observed)).map(({ slot }) => slot),
+  )
+  const seen = new Set<string>()
+  for (const task of current) {
+    if (task.observed !== 'rejected' || started.has(task.slot) || !lastingRejection.test(task.why)) continue
+    const place = `${task.slot} ${task.node}`
+    if (seen.has(place))
+      return new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
+        service: name,
+        running,
+        desired,
+      })
+    seen.add(place)
+  }
+  return undefined
+}
