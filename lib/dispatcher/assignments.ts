@@ -8,7 +8,7 @@ import { assert } from '../base/assert.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { RouteUpdate } from '../model/service-route.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
-import { withLabels } from '../model/task-templates.js'
+import { withServiceFacts } from '../model/task-templates.js'
 import type { View } from '../store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 
@@ -95,7 +95,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: withEngineNetworks(view, withLabels(spec)),
+      spec: withEngineNetworks(view, withServiceFacts(spec)),
     }
   }
 

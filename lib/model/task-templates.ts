@@ -75,9 +75,11 @@ export function fillTask<T extends Pick<TaskSpec, 'env' | 'mounts' | 'container'
 
 const labelled = new WeakMap<ResolvedServiceSpec, TaskSpec>()
 
-/** The spec's task with the service's labels filled in. Cached, because all tasks of a service share the result. */
-export function withLabels(spec: ResolvedServiceSpec): TaskSpec {
-  const task = labelled.get(spec) ?? fillTask(spec.task, (text) => fillLabels(text, spec.labels))
+/** Fills in what a worker does not know of the service. Cached, because all tasks of a service share the result. */
+export function withServiceFacts(spec: ResolvedServiceSpec): TaskSpec {
+  // As in Swarm, the slot of a global task is its node.
+  const facts = spec.mode.isGlobal ? { 'Task.Slot': '{{.Node.ID}}' } : {}
+  const task = labelled.get(spec) ?? fillTask(spec.task, (text) => fillLabels(fillTemplates(text, facts), spec.labels))
   labelled.set(spec, task)
   return task
 }

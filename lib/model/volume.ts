@@ -1,7 +1,7 @@
 /** Named volumes, and the rule for which of them tie a task to one node. Pure. */
 import type { VolumeMount } from './mount.js'
 import type { ResolvedServiceSpec } from './service.js'
-import { fillTemplates, hasTemplate, withLabels } from './task-templates.js'
+import { fillTemplates, hasTemplate, withServiceFacts } from './task-templates.js'
 
 /** The replicated record of where a volume's data is. */
 export interface VolumeBinding {
@@ -25,7 +25,7 @@ export function volumesOf(
 ): readonly string[] {
   if (spec.task.mounts === undefined) return none
   const facts = { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) }
-  return (withLabels(spec).mounts ?? []).flatMap((mount) =>
+  return (withServiceFacts(spec).mounts ?? []).flatMap((mount) =>
     mount.type === 'volume' && mount.source !== undefined && include(mount) ? [fillTemplates(mount.source, facts)] : [],
   )
 }
