@@ -135,3 +135,16 @@ t.test('the pause after a slow poll does not delay the timeout', async (t) => {
   t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.ok(tables.clock.now() - beganMs <= 10_000, `after ${tables.clock.now() - beganMs} ms`)
 })
+
+t.test('a pull extends the wait only while it advances', async (t) => {
+  const tables = new FakeTables()
+  tables.services = [serviceOf('web')]
+  const { said } = following(tables, [converged('web')])
+  for (const megabytes of [1, 2, 3]) {
+    tables.tasks = [taskOf('web', 1, { observed: 'preparing', why: `pulling web: ${megabytes} MB` })]
+    await tables.pass(40_000)
+  }
+  t.same(said, [])
+  await tables.pass(30_000)
+  t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+})

@@ -17,7 +17,7 @@ export interface Difference {
 const unflagged: readonly Setting[] = [
   ...Object.entries({
     'driver-options': 'task.options',
-    'local-image': 'task.localImage.id',
+    'local-image': 'task.localImage.ids',
     completions: 'mode.job.completions',
     aliases: 'task.container.aliases',
     'stdin-open': 'task.container.openStdin',
