@@ -1,0 +1,52 @@
+import t from 'tap'
+import { markOf, namesToDelete } from '../../lib/drivers/docker/image-marks.js'
+import { PullProgress } from '../../lib/drivers/docker/image-pull.js'
+import { choosePin } from '../../lib/manager/engines/choose-pin.js'
+import { canonicalImage, parseImage, parseRegistry, readImage } from '../../lib/model/image.js'
+
+const digest = `sha256:${'a'.repeat(64)}`
+
+t.test('references are normalized, and malformed ones are refused', async (t) => {
+  const cases = {
+    nginx: 'docker.io/library/nginx:latest',
+    'index.docker.io/team/app:1.2': 'docker.io/team/app:1.2',
+    'localhost:5000': 'docker.io/library/localhost:5000',
+    '[::1]:5000/a/b__c': '[::1]:5000/a/b__c:latest',
+    [`r.test/app:1@${digest}`]: `r.test/app@${digest}`,
+  }
+  for (const [given, canonical] of Object.entries(cases)) t.equal(canonicalImage(parseImage(given)), canonical)
+  for (const bad of ['', 'App', 'a:', 'a/../b', 'a@sha256:1', 'a?b', 'a'.repeat(300)]) t.equal(readImage(bad), undefined, bad)
+  t.equal(parseRegistry('https://index.docker.io/v1/'), 'docker.io')
+  t.throws(() => parseRegistry('user:secret@r.test'), /expected a host/)
+})
+
+t.test('a pin comes from the registry, else from the engines, and changes only with the image', async (t) => {
+  const away = { type: 'unreachable', why: '' } as const
+  const pulled = new Map([['a', { id: 'i', digest: 'old' }]])
+  t.same(choosePin('x', { type: 'found', digest: 'new' }, pulled), { image: 'x@new' })
+  t.same(choosePin('x', away, pulled), { image: 'x@old' })
+  t.same(choosePin('x', away, pulled, { image: 'x@old' }), { image: 'x@old' })
+  t.equal(choosePin('x', away, pulled, { image: 'x@new' }), undefined, 'no downgrade')
+  t.equal(choosePin('x', away, new Map([['a', {}]])), undefined)
+  const local = choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, b: {} })))
+  t.same(local?.localImage?.ids, { a: 'i', b: '' })
+  t.same(choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, c: {} })), local), local, 'nodes came and went')
+  t.same(choosePin('x', undefined, new Map([['a', { id: 'j' }]]), local)?.localImage?.ids, { a: 'j' })
+})
+
+t.test('an image that a user or another cluster named loses only its mark', async (t) => {
+  const name = `app@${digest}`
+  const mark = markOf('ours', 'id', `docker.io/library/app:1@${digest}`)
+  const deleted = (...RepoTags: string[]) => namesToDelete('ours', { Id: 'id', RepoTags, RepoDigests: [name] })
+  t.same(deleted(), [])
+  t.same(deleted(mark), [name, mark])
+  t.same(deleted(mark, 'app:1'), [mark])
+  t.same(deleted(mark, markOf('theirs', 'id', name)), [mark])
+})
+
+t.test('a download that starts over is no progress', async (t) => {
+  const progress = new PullProgress()
+  const take = (current: number) => progress.take({ id: 'a', status: 'Downloading', progressDetail: { current, total: 5e6 } })
+  t.same([2e6, 1e6, 3e6].map(take), [true, false, true])
+  t.match(progress.words, '3.0 of 5.0 MB')
+})
