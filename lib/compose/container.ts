@@ -93,7 +93,7 @@ export function containerSettings(given: ContainerValues): ContainerSettings {
     hosts: given.extra_hosts,
     dns: unlessEmpty(defined({ servers: given.dns, search: given.dns_search, options: given.dns_opt })),
     devices: given.devices,
-    shmBytes: given.shm_size,
+    shmBytes: given.shm_size || undefined,
     oomScoreAdj: given.oom_score_adj,
     logging: unlessEmpty(given.logging),
     pidMode: given.pid,
@@ -124,6 +124,8 @@ function readHosts(field: Field, findings: Findings): readonly string[] | undefi
 }
 
 function readDevice(field: Field, findings: Findings): string | undefined {
+  if (field.source.kind === 'scalar' && /^[^/].*=/.test(field.source.text))
+    return report(field, 'CDI names are not resolved; give the path of the device', findings)
   if (field.source.kind !== 'map') return readText(field, findings)
   const {
     source,

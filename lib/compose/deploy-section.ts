@@ -2,7 +2,7 @@
 import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
 import { type Field, readCount, readCpus, readDuration, readMemory, readText, readTexts, wrong } from './fields.js'
 import { knownDeployKeys, knownReservationKeys } from './keys.js'
-import { type Findings, refuse, report } from './notes.js'
+import { type Findings, refuse, report, warn } from './notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader, readInteger, readLabels } from './readers.js'
 
 export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
@@ -16,8 +16,12 @@ export function deployReader(driver: string) {
       mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
       replicas: readCount,
       labels: readLabels,
-      restart_policy: readRestart,
-      placement: readPlacement,
+      restart_policy: (field, findings) =>
+        readRestart(field, driver === 'docker' ? readComposeCondition : readCondition, findings),
+      placement: (field, findings) => {
+        const placement = readPlacement(field, findings)
+        return driver === 'docker' ? withNodeLabels(placement, field, findings) : placement
+      },
       resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
       update_config: policyReader(choiceOf('rollback', 'pause', 'continue')),
       rollback_config: policyReader(readRollbackAction),
@@ -50,9 +54,18 @@ export function modeOf(deploy: DeployValues, field: Field, findings: Findings): 
   return { job, ...defined({ schedule }) }
 }
 
-function readRestart(field: Field, findings: Findings): RestartPolicy {
+const readCondition = choiceOf('any', 'on-failure', 'none')
+
+/** Compose also accepts the values of `restart` as a condition. */
+const readComposeCondition: typeof readCondition = (field, findings) => {
+  const text = field.source.kind === 'scalar' ? field.source.text : ''
+  if (text === 'always' || text === 'unless-stopped') return 'any'
+  return text === 'no' ? 'none' : readCondition(field, findings)
+}
+
+function readRestart(field: Field, condition: typeof readCondition, findings: Findings): RestartPolicy {
   const given = mapOf({
-    condition: choiceOf('any', 'on-failure', 'none'),
+    condition,
     delay: readDuration,
     max_attempts: readCount,
     window: readDuration,
@@ -67,6 +80,16 @@ function readPlacement(field: Field, findings: Findings): Placement {
     max_replicas_per_node: readCount,
   })(field, findings)
   return defined({ constraints: given.constraints, spread: given.preferences, maxPerNode: given.max_replicas_per_node })
+}
+
+/** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */
+function withNodeLabels(placement: Placement, field: Field, findings: Findings): Placement {
+  const mapped = (text: string): string => {
+    const replaced = text.replace(/^\s*engine\.labels\./, 'node.labels.')
+    if (replaced !== text) warn(field, `\`${text}\` is read as \`${replaced}\`; give the nodes that label`, findings)
+    return replaced
+  }
+  return { ...placement, ...defined({ constraints: placement.constraints?.map(mapped), spread: placement.spread?.map(mapped) }) }
 }
 
 function policyReader<Action extends string>(readAction: Reader<Action>) {

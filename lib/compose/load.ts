@@ -169,11 +169,16 @@ async function readWhole(
   { stack, dir, env, read }: Required<Omit<LoadStackOptions, 'cwd'>> & { readonly dir: string },
 ): Promise<ParsedStack> {
   const known = new Map<string, Content>()
+  let shell = env
   for (;;) {
     const contents = new Contents(known)
-    const variables = new Variables(env, { path: join(dir, '.env'), contents })
+    const variables = new Variables(shell, { path: join(dir, '.env'), contents })
     const parsed = readStack(texts, { stack, dir, home: env.HOME, variables, contents })
-    if (contents.wanted.size === 0) return parsed
+    if (contents.wanted.size === 0) {
+      if (!variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
+      // Compose provides this variable. Its value may come from the file, so it takes another pass.
+      shell = { ...env, COMPOSE_PROJECT_NAME: parsed.name }
+    }
     for (const path of contents.wanted) known.set(path, await readContent(path, read))
   }
 }

@@ -9,7 +9,8 @@ import { choiceOf, defined, listOf, mapOf, readScalar } from './readers.js'
 
 const readKeys = mapOf(
   {
-    name: readScalar,
+    // Compose takes any text here. In a spec, the name may become part of a variable's name.
+    name: (field, findings) => readScalar(field, findings)?.replace(/[^-\w]+/g, '-'),
     target: readCount,
     published: readPublished,
     protocol: choiceOf('tcp', 'udp'),

@@ -79,6 +79,8 @@ export const readInteger: Reader<number> = (field, findings) => {
 export const readFileMode: Reader<number> = (field, findings) => {
   const { source } = field
   if (source.kind === 'scalar') {
+    // `644` and `1777` make no sense as decimal numbers, so their author meant octal.
+    if (/^(?:[67][0-7]|55|177)[0-7]$/.test(source.text)) return Number.parseInt(source.text, 8)
     if (typeof source.value === 'number' && /^[1-9]\d{0,3}$/.test(source.text)) return source.value
     if (/^(?:0o?)?[0-7]{1,4}$/.test(source.text)) return Number.parseInt(source.text.replace('o', ''), 8)
   }

@@ -8,6 +8,8 @@ import type { Findings, Note } from './notes.js'
  * lacks a variable. An invalid value in `.env` is an error only where it is used.
  */
 export class Variables {
+  /** Variables that a text used without a default, and that are not set. */
+  readonly missed = new Set<string>()
   /** The shell's variables or, for an included file, those of the including stack. */
   readonly #outside: LookUp
   readonly #dotEnv: { readonly path: string; readonly contents: Contents } | undefined
@@ -41,6 +43,7 @@ export class Variables {
       return undefined
     }
     for (const name of result.unset) {
+      this.missed.add(name)
       findings.warnings.push({ ...at, why: `the variable ${name} is not set; the empty text was used${this.#unreadableWords()}` })
     }
     for (const name of asked) {

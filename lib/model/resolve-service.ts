@@ -72,6 +72,13 @@ const signalForm = new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`)
 
 /** Labels of services and nodes alike. */
 export const labelsSchema = textMap(labelKeyForm, labelKeyWords, labelValueForm, labelValueWords)
+/** Proxies for containers are configured with service labels such as `tls.domains[0].main` and `caddy.@api`. */
+const proxyLabelsSchema = textMap(
+  /^[!-<>-~]{1,256}$/,
+  'a label name of 1 to 256 characters, without spaces and =',
+  labelValueForm,
+  labelValueWords,
+)
 export const nameSchema = text(nameForm, nameWords)
 
 const amounts = (memoryMinBytes: number) => ({
@@ -124,7 +131,7 @@ const taskSchema = object({
 
 const specSchema = object({
   name: nameSchema,
-  labels: optional(labelsSchema),
+  labels: optional(anything()), // checked once the kind of task is known
   ports: optional(portsSchema),
   task: taskSchema,
   mode: optional(modeSchema),
@@ -188,6 +195,7 @@ function checkSpec(value: unknown): ServiceSpec {
   const spec = plain as ServiceSpec
   checkMode(spec)
   checkOrder(spec)
+  check(optional(spec.task.image === undefined ? labelsSchema : proxyLabelsSchema), spec.labels, 'labels')
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
   checkMounts(spec.task)

@@ -1,10 +1,12 @@
 /** `skein stack deploy` and `skein deploy`: compare a stack with its files, and carry out the difference. */
 import type { Service } from '../../api/types.js'
+import type { ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'
 import { confirm } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
+import { withImagesBuilt } from './stack-images.js'
 import { sayUnreachableNames } from './stack-names.js'
 import { removeOutdated } from './stack-payloads.js'
 import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
@@ -36,11 +38,16 @@ const kinds = ['secret', 'config'] as const
 type Done = Record<keyof typeof steps, string[]>
 
 export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
-  const prepared = await prepareDeploy(session, await readStackFiles(session, name, flags), flags)
+  const given = await readStackFiles(session, name, flags)
+  let prepared = await prepareDeploy(session, given, flags)
+  await sayLocalPaths(session, given.services)
   if (flags.isConfirming && !(await confirm(session, prepared, flags))) {
     session.output.say('nothing was changed')
     return exitCodes.failed
   }
+  const { builds } = prepared.stack
+  // Builds can take minutes, so the cluster is read again afterwards.
+  if (builds.length > 0) prepared = await prepareDeploy(session, await withImagesBuilt(session, { ...given, builds }), flags)
   const done = Object.fromEntries(Object.keys(steps).map((step) => [step, [] as string[]])) as Done
   const services = await carryOut(session, prepared, done)
   const lines: string[] = []
@@ -59,6 +66,18 @@ export async function deploy(session: Session, name: string | undefined, flags: 
     stack,
   )
   return exitCodes.done
+}
+
+/** A file for one machine mounts `./data`. On another node, its task would silently get an empty directory. */
+async function sayLocalPaths(session: Session, specs: readonly ServiceSpec[]): Promise<void> {
+  const lines = specs.flatMap(({ name, task: { mounts = [] }, placement }) => {
+    const paths = mounts.flatMap((mount) => (mount.type === 'bind' && mount.createSource ? [mount.source] : []))
+    if (paths.length === 0 || placement?.constraints?.length) return []
+    return `${name} mounts ${paths.join(', ')} of whichever node runs it; use a named volume, a config or a placement constraint`
+  })
+  if (lines.length === 0) return
+  const { items } = await (await session.cluster()).nodes.list(session.call)
+  if (items.length > 1) session.output.say(lines.join('\n'))
 }
 
 /** Returns all services of the files, changed or not. */

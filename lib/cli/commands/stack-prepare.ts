@@ -12,14 +12,17 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec } from '../../model/spec-level.js'
 import type { Session } from '../session.js'
+import { possibleBuilds, withImagesPinned } from './stack-images.js'
 import { type PayloadPlan, planPayloads } from './stack-payloads.js'
 
 export interface PrepareFlags {
   readonly prune?: boolean
+  /** False with `--no-build`. */
+  readonly build?: boolean
 }
 
 export interface PreparedDeploy {
-  /** The stack with its final specs, each after its dependencies. */
+  /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
   readonly stack: Stack
   readonly services: DeployPlan<Service>
   /** The networks to create. */
@@ -38,7 +41,14 @@ export async function prepareDeploy(session: Session, given: Stack, flags: Prepa
   const specs = (await withinLevel(session, inStartOrder(given.services)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
-  const stack = { ...given, services: specs }
+  const builds = flags.build === false ? [] : possibleBuilds(session, given)
+  // With `--no-build`, a service that names no image keeps the one that was last built for it.
+  const unpinned = flags.build === false ? given.builds.filter(({ hasImage }) => !hasImage) : builds
+  const stack = {
+    ...given,
+    builds,
+    services: await withImagesPinned(session, { ...given, services: specs, builds: unpinned }, current),
+  }
   const services = deployPlan(current, stack, flags)
   refuseImpossible(services)
   return { stack, services, networks, secrets, configs }

@@ -36,6 +36,7 @@ export function addStackCommands(program: Command, act: Act): void {
 function addDeployOptions(command: Command): Command {
   return command
     .option('--prune', 'remove services of the stack that the files no longer name')
+    .option('--no-build', 'use the images that exist instead of building')
     .option('-d, --detach', 'do not wait until they run')
 }
 

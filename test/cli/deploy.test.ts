@@ -1,0 +1,94 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { fakeNode, fakeTask } from './fake-cluster.js'
+import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+
+const files = {
+  'compose.yaml': 'name: shop\nservices: {web: {command: x}, debug: {command: y, profiles: [debug]}}',
+  'compose.override.yml': 'services: {web: {environment: {TOKEN: hidden}}}',
+}
+const names = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name)
+const answering = (cwd: string, answer: string): FakeWorld =>
+  fakeWorld({ cwd, isTyped: true, readStdin: async () => Buffer.from(answer) })
+
+t.test('skein deploy finds the files, shows the changes, and writes only after a yes', async (t) => {
+  const cwd = t.testdir(files)
+  for (const [world, flags, code, created] of [
+    [fakeWorld({ cwd }), '', 2, []],
+    [answering(cwd, '\n'), '', 1, []],
+    [answering(cwd, 'y\n'), '', 0, ['shop_web']],
+    [fakeWorld({ cwd }), '--yes --profile debug', 0, ['shop_web', 'shop_debug']],
+  ] as const) {
+    t.strictSame([await run(world, `deploy ${flags}`), names(world.state.services)], [code, created])
+    t.match(world.err(), 'stack shop will change:\n  + shop_web: x\n')
+  }
+  const world = fakeWorld({ cwd })
+  await run(world, 'deploy -y -c compose.yaml')
+  await run(world, 'deploy -y')
+  t.match(world.err(), '~ shop_web\n      + env TOKEN\n')
+  t.equal(await run(world, 'deploy'), 0, 'without changes there is nothing to ask')
+  t.equal(await run(fakeWorld(), 'deploy'), 2, 'there is no file')
+})
+
+t.test('stack config needs no cluster, and prints no data of a secret', async (t) => {
+  const world = fakeWorld({
+    cwd: t.testdir({ 'stack.yml': 'services: {web: {image: $IMAGE}}\nsecrets: {key: {environment: KEY}}' }),
+    env: { IMAGE: 'app', KEY: 'hidden' },
+  })
+  await run(world, 'stack config shop')
+  t.equal(world.out(), 'services:\n  web:\n    image: app\nsecrets:\n  key:\n    environment: KEY\n')
+  await run(world, 'stack config shop --format json')
+  t.match(world.out(), '"name":"shop_web"')
+  t.notMatch(world.out(), 'hidden')
+})
+
+for (const kind of ['secret', 'config'] as const) {
+  t.test(`a ${kind} keeps its name until its data change, and then skips names that are taken`, async (t) => {
+    const cwd = t.testdir({
+      'stack.yml': `services: {web: {command: x, ${kind}s: [app]}}\n${kind}s: {app: {file: data}, app-3: {content: other}}`,
+    })
+    const world = fakeWorld({ cwd })
+    for (const [data, name] of [
+      ['a', 's_app'],
+      ['a', 's_app'],
+      ['b', 's_app-2'],
+      ['b', 's_app-2'],
+      ['a', 's_app-4'],
+    ] as const) {
+      writeFileSync(join(cwd, 'data'), data)
+      t.equal(await run(world, 'deploy s --yes'), 0)
+      t.strictSame(world.state.services[0]?.spec.task[`${kind}s`], [{ [kind]: name, target: 'app' }])
+    }
+    t.strictSame(names(world.state[`${kind}s`]), ['s_app-3', 's_app-4'], 'the fake cluster keeps no earlier version')
+  })
+}
+
+t.test('below level 3, a process deploys without the newer keys and a container changes nothing', async (t) => {
+  const cwd = t.testdir({ old: 'services: {web: {command: x, healthcheck: {test: ok}}}', new: 'services: {db: {image: db}}' })
+  const world = fakeWorld({ cwd })
+  world.state.nodes = [fakeNode('m1')]
+  t.strictSame([await run(world, 'stack deploy -c old s'), await run(world, 'stack deploy -c new s')], [0, 1])
+  t.strictSame(
+    world.state.services.map(({ spec }) => spec.task),
+    [{ command: ['x'] }],
+  )
+  t.match(world.err(), /s_web is deployed without healthcheck.*s_db needs level 3/s)
+})
+
+t.test('a deploy on several nodes names the services that will not find each other', async (t) => {
+  const file =
+    'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'
+  const world = fakeWorld({ cwd: t.testdir({ file }) })
+  world.state.status = { ...world.state.status, level: 3 }
+  world.state.nodes = [fakeNode('m1'), fakeNode('m2')]
+  world.state.tasks = [
+    fakeTask('s_web', 1),
+    fakeTask('s_web', 2, { nodeName: 'm2' }),
+    fakeTask('s_db', 1),
+    fakeTask('s_alone', 1),
+  ]
+  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
+  t.strictSame(world.err().match(/\S.* will not find .*/g), ['s_web on m2 will not find s_db'])
+  t.match(world.err(), /s_web mounts \S+\/a of whichever node runs it/)
+})
