@@ -21,7 +21,7 @@ import { isolate, labAddress, labObstacle } from './lab.js'
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
 export async function enterLab(): Promise<Lab> {
   const obstacle = labObstacle()
-  if (obstacle === undefined) return new Lab(await isolate())
+  if (obstacle === undefined) return new Lab(isolate())
   console.log(`TAP version 14\nok 1 - tests with a Docker engine # SKIP ${obstacle}\n1..1`)
   process.exit(0)
 }

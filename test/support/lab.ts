@@ -4,7 +4,6 @@
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 
 const programs = ['dockerd', 'docker-registry', 'busybox', 'tini', 'ip', 'iptables', 'unshare', 'nsenter', 'setpriv']
 const namespaces = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc']
@@ -43,10 +42,10 @@ export function labObstacle(): string | undefined {
 }
 
 /** Inside the lab, returns its name. Outside, runs this program in a new lab and exits with its code. */
-export async function isolate(): Promise<string> {
+export function isolate(): string {
   if (process.env.SKEIN_LAB !== undefined) return process.env.SKEIN_LAB
   const name = `skein-lab-${randomUUID()}`
-  const cleaner = spawn('sh', ['-c', janitor, 'sh', name], {
+  spawn('sh', ['-c', janitor, 'sh', name], {
     env: { PATH: process.env.PATH },
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -54,12 +53,14 @@ export async function isolate(): Promise<string> {
   const program = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
   // No setting may lead to an engine or a proxy outside.
   const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^DOCKER_|_proxy$/i.test(key)))
-  const lab = spawn('setpriv', ['--pdeathsig', 'KILL', 'unshare', ...namespaces, 'sh', '-c', setUp, 'sh', ...program], {
-    env: { ...env, SKEIN_LAB: name, HOME: '/run/lab' },
-    stdio: 'inherit',
-  })
-  const [code] = (await once(lab, 'exit')) as [number | null]
-  cleaner.stdin.end()
-  await once(cleaner, 'exit')
-  process.exit(code ?? 1)
+  // Blocking keeps this process's test framework from timing out.
+  const { status } = spawnSync(
+    'setpriv',
+    ['--pdeathsig', 'KILL', 'unshare', ...namespaces, 'sh', '-c', setUp, 'sh', ...program],
+    {
+      env: { ...env, SKEIN_LAB: name, HOME: '/run/lab' },
+      stdio: 'inherit',
+    },
+  )
+  process.exit(status ?? 1)
 }

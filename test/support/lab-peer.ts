@@ -1,0 +1,36 @@
+/** `skein up` as a process on a machine of the lab, with that machine's engine. */
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import type { TestEngine } from './engine.js'
+
+export const cliFile = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+
+export interface LabPeer {
+  readonly id: string
+  /** Only a manager has join strings. */
+  readonly invite?: { readonly manager: string; readonly worker: string }
+  /** Resolves with the exit code. */
+  end(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
+}
+
+/** A second call with the same engine and name starts the same node again. */
+export async function upInLab(engine: TestEngine, name: string, flags: readonly string[] = []): Promise<LabPeer> {
+  const { machine, dir, socket } = engine
+  const place = ['--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7946`]
+  const child = machine.spawn(process.execPath, [cliFile, 'up', ...place, '--invite', '--format', 'json', ...flags], {
+    env: { ...process.env, DOCKER_HOST: `unix://${socket}` },
+  })
+  const exited = once(child, 'exit')
+  const errors: unknown[] = []
+  child.stderr?.on('data', (data) => errors.push(data))
+  const [line] = await Promise.race([once(createInterface(child.stdout as NodeJS.ReadableStream), 'line'), exited])
+  if (!String(line).includes('"ready"')) throw new Error(`${name} did not start: ${line} ${errors.join('')}`)
+  return {
+    ...(JSON.parse(line) as LabPeer),
+    async end(signal) {
+      child.kill(signal)
+      return (await exited)[0]
+    },
+  }
+}
