@@ -25,7 +25,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'nodes'> {
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
   readonly watch: Cluster['watch']
   on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
-  stop(o?: { readonly tasks: 'keep' }): Promise<void>
+  stop(): Promise<void>
 }
 
 export interface DemoOptions {

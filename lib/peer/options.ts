@@ -60,6 +60,8 @@ export interface PeerOptions {
   readonly managers?: number
   /** Default: the process driver, and inline with no functions. */
   readonly drivers?: readonly RuntimeDriver[]
+  /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. Has no effect without `dir`. */
+  readonly keepTasks?: boolean
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
   readonly logger?: Logger
   /** Stops the peer when aborted. */
@@ -90,6 +92,7 @@ export interface ResolvedPeerOptions {
   readonly isAvailabilityGiven: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
+  readonly keepTasks: boolean
   readonly logger: Logger
   readonly signal: AbortSignal | undefined
   readonly tickMs: number
@@ -127,6 +130,7 @@ const schema = v.strictObject({
   labels: v.optional(mapOf(v.string(), v.string('expected a text'))),
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
   managers: v.optional(whole(1, 15)),
+  keepTasks: v.optional(v.boolean()),
   drivers: v.optional(v.array(v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'))),
   logger: v.optional(v.custom<Logger>(isLogger, 'expected debug, info, warn and error functions')),
   signal: v.optional(v.instance(AbortSignal)),
@@ -186,6 +190,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     isAvailabilityGiven: options.availability !== undefined,
     votersWanted: options.managers,
     drivers,
+    keepTasks: options.keepTasks === true && dir !== undefined,
     logger: options.logger === undefined ? stderrLogger() : guarded(options.logger),
     signal: options.signal,
     tickMs: options.timing?.tickMs ?? 100,

@@ -135,7 +135,7 @@ class RunningPeer implements Peer {
   #finder: SessionFinder | undefined
   #datagrams: DatagramLane | undefined
   #membership: PeerMembership | undefined
-  #keepsContainers = false
+  #keepsContainers: boolean | undefined
   #stopped: Promise<void> | undefined
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
@@ -205,7 +205,10 @@ class RunningPeer implements Peer {
         name: 'agent',
         start: () => this.#startAgent(),
         stop: () =>
-          this.#agent?.stop({ drain: this.#keepsContainers ? 'keep-containers' : 'stop-tasks', unheard: this.#deserted.signal }),
+          this.#agent?.stop({
+            drain: (this.#keepsContainers ?? this.#o.keepTasks) ? 'keep-containers' : 'stop-tasks',
+            unheard: this.#deserted.signal,
+          }),
       },
       // Also stops trust and certificate renewal, so that no role change begins while the parts above stop.
       { name: 'keys', start: () => this.#keyWork?.startControlFile(), stop: () => this.#keyWork?.stop() },
@@ -720,7 +723,7 @@ class RunningPeer implements Peer {
     const { drain = false, timeoutMs = 30_000, tasks } = options
     const refusal = refuseStop(options, this.#o.dir)
     if (refusal !== undefined) return Promise.reject(refusal)
-    if (this.#stopped === undefined) this.#keepsContainers = tasks === 'keep'
+    if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
     this.#stopped ??= this.#stop(drain, timeoutMs, undefined)
     return this.#stopped
   }

@@ -85,7 +85,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     } else {
       world.stderr.write(`${first}: stopping; once more to stop at once\n`)
       ended.abort() // keep this peer's own shutdown out of the journal
-      await peer.stop(options.keepTasks ? { tasks: 'keep' } : undefined)
+      await peer.stop()
     }
     if (format === 'json') world.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
     return exitCodes.done
@@ -143,6 +143,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.managers === undefined ? {} : { managers: options.managers }),
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
     ...(options.trustedNetwork && { trustedNetwork: true }),
+    ...(options.keepTasks && { keepTasks: true }),
     ...(options.datagrams ? {} : { datagrams: false }),
   }
 }
