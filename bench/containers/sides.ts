@@ -23,7 +23,9 @@ export const formSkein: Former = async ([leader, ...others], image) => {
   const join = first.invite?.manager as string
   const peers = [first, ...(await Promise.all(others.map((engine, at) => upInLab(engine, `n${at + 1}`, ['--join', join]))))]
   const client = await connect(join)
-  await eventually('three managers vote', async () => (await client.nodes.list()).items.every(({ raft }) => raft === 'voter'))
+  await eventually('three managers vote', async () =>
+    (await client.nodes.list()).items.every(({ raft }) => raft !== undefined && raft !== 'learner'),
+  )
   return {
     create: async (name, replicas) =>
       void (await client.services.create({ name, mode: { replicas }, task: { image, command, stopSignal: 'SIGKILL' } })),
