@@ -4,6 +4,7 @@ import { assert } from '../base/assert.js'
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import { settlesWithin } from '../base/pause.js'
 import { transactionBytesMax, transactionItemsMax } from '../model/kv.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
 import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
@@ -29,9 +30,19 @@ export function kvOver(caller: ControlCaller, clock: Clock, processLease: Proces
     refuseTooLarge([...params.checks, ...params.writes])
     if (!writes.some(isEphemeral)) return await caller.call('kv.transaction', params, head)
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
-    const { id: lease } = await processLease(head)
+    const endMs = clock.now() + head.deadlineMs
+    const opened = processLease(head)
+    if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
+      const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
+    }
+    const { id: lease } = await opened
     const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease } : write))
-    return await caller.call('kv.transaction', { ...params, writes: leased }, head)
+    return await caller.call(
+      'kv.transaction',
+      { ...params, writes: leased },
+      { ...head, deadlineMs: Math.max(1, endMs - clock.now()) },
+    )
   }
   return {
     get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, headOf('kv.get', o, ['stale']))) ?? undefined,

@@ -167,7 +167,7 @@ class RunningPeer implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
     this.#caller = caller
-    this.#api = clusterOver(caller, this.#clock)
+    this.#api = clusterOver(caller, this.#clock, (head) => this.#coordinator.processLease(head))
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#clock,

@@ -1,6 +1,7 @@
 /** Applies operations on the key-value table. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
+import { leaseOf } from './apply-lease.js'
 import type { Draft } from './draft.js'
 import type { KeyValue } from './view.js'
 
@@ -36,6 +37,7 @@ export function checkKey({ tables }: Draft, { key, version, value }: OpOf<'kv.ch
 export function limitKey(draft: Draft, { key, ttlMs, lease }: OpOf<'kv.lifetime'>): void {
   const was = draft.tables.key(key)
   if (was === undefined) return
+  if (lease !== undefined) leaseOf(draft, lease)
   const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
   draft.write({ kind: 'kv', key, record: { ...was, ...expiry, ...(lease !== undefined && { lease }) } })
 }

@@ -33,6 +33,7 @@ export function openLease(draft: Draft, { nonce, node, epoch, address, ttlMs, wa
 export function endLease(draft: Draft, { lease, wallMs }: Omit<OpOf<'lease.end'>, 'op'>): void {
   const claims = [...draft.tables.leases.claimsOfLease(lease)]
   draft.write({ kind: 'lease', key: lease, record: undefined })
+  for (const { key } of draft.tables.keyLifetimes.ofLease(lease)) draft.write({ kind: 'kv', key, record: undefined })
   for (const claim of claims) {
     draft.write({ kind: 'claim', key: claim.ticket, record: undefined })
     recordRelease(draft, claim, 'lost', wallMs)

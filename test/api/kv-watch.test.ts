@@ -14,7 +14,7 @@ t.test('a silent watch reports stale and resumes, also on a manager that knows n
   }
   const changes = watchKeys({ stream } as unknown as ControlCaller, clock, { prefix: 'a/', since: 7 }, undefined)
   const first = changes.next()
-  await clock.advance(15_000)
+  clock.advance(15_000)
   t.strictSame((await first).value, { type: 'stale', version: 7 })
   contact.resolve()
   t.strictSame((await changes.next()).value, { type: 'removed', key: 'a/1', version: 8 })

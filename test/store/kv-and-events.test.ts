@@ -13,7 +13,7 @@ async function open(level = 3) {
   await harness.submit(found, { op: 'cluster.level', level })
   const pass = async (ms: number): Promise<void> => {
     await setImmediate()
-    await harness.clock.advance(ms)
+    harness.clock.advance(ms)
     await setImmediate()
   }
   return { ...harness, pass, logger: silentLogger }

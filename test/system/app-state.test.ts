@@ -59,6 +59,16 @@ t.test('concurrent increments all count, and a retry counts once', async (t) => 
   t.equal(await skein('kv', 'incr', 'n', '--by', '-2'), '40\n')
 })
 
+t.test('an ephemeral key ends with its writer, unless it was overwritten', async (t) => {
+  for (const writer of [await connect(workerUrl), await startPeer(t, { join: workerUrl })]) {
+    for (const key of ['own/1', 'own/2']) await writer.kv.put(key, 'x', { ephemeral: true })
+    const since = await m1.kv.put('own/2', 'taken over')
+    await writer.stop()
+    t.strictSame((await until(app.kv.watch('own/', { since }), ({ type }) => type === 'removed')).flatMap(lineOf), ['own/1='])
+    t.equal(textOf((await app.kv.read('own/2')).value), 'taken over')
+  }
+})
+
 t.test('bad input is refused with its name', async (t) => {
   const { kv } = app
   const big = { key: 'big', value: new Uint8Array(1_000_000) }

@@ -42,5 +42,6 @@ export async function connect(url: string, o: { readonly signal?: AbortSignal } 
     await stop()
     throw error
   }
-  return { ...clusterOver(caller, systemClock), ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
+  const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head))
+  return { ...cluster, ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
 }
