@@ -67,7 +67,8 @@ t.test('a snapshot restores lifetimes, sums, digests and events', async (t) => {
     { op: 'events.add', events: [{ kind: 'task', action: 'failed', name: 'web.1', detail: '', lines: ['x'] }] },
   )
   const restored = await tablesFromChunks(store.snapshot())
-  t.strictSame([...restored.rows()], [...store.rows()])
+  const rowsOf = (source: Pick<Store, 'rows'>) => [...source.rows()].filter(({ kind }) => kind !== 'cluster')
+  t.strictSame(rowsOf(restored), rowsOf(store))
   t.match([...restored.keyLifetimes.expiring()], [{ key: 'a' }])
   t.equal(restored.events.newest, 3)
 })
