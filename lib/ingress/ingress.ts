@@ -10,14 +10,14 @@ import { RouteTable } from '../discovery/route-table.js'
 import type { Unit } from '../drivers/driver.js'
 import { hasOwnAddress } from '../model/port.js'
 import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
-import type { LinkPool, RpcHandler } from '../overlay/transport/index.js'
+import type { LinkPool } from '../overlay/transport/index.js'
 import type { Call } from './channel.js'
 import type { LocalTask } from './proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
 import { type StartedProxy, startProxy } from './start-proxy.js'
 import { type Member, surroundingsOf } from './surroundings.js'
 import { portInUse, TaskPorts } from './task-ports.js'
-import { Tickets, ticketCall } from './tickets.js'
+import { type Ticket, Tickets } from './tickets.js'
 
 export interface IngressWorld {
   readonly identity: ProxyIdentity
@@ -25,7 +25,6 @@ export interface IngressWorld {
   address(): string
   readonly options: { readonly publishAddress: string | undefined; readonly trustedNetwork: boolean; readonly logger: Logger }
   readonly pool: LinkPool
-  readonly handlers: Map<string, RpcHandler>
   readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
   readonly clock: Clock
   readonly random: Random
@@ -68,9 +67,7 @@ export class Ingress implements TaskTraffic {
   }
 
   start(): void {
-    const { handlers, membership } = this.#world
-    handlers.set(ticketCall, async (request, { identity }) => this.#tickets.issue(identity.node, request))
-    this.#unobserve = membership.observe(() => void this.#sendMembersSoon())
+    this.#unobserve = this.#world.membership.observe(() => void this.#sendMembersSoon())
   }
 
   /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
@@ -128,6 +125,11 @@ export class Ingress implements TaskTraffic {
     this.#ports.release(task)
     if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
     this.#retireIfUnused()
+  }
+
+  /** Lets another node open a tunnel to this node. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+  issueTicket(node: string, request: unknown): Ticket {
+    return this.#tickets.issue(node, request)
   }
 
   /** Ends the tunnels of nodes that were removed from the cluster. */

@@ -21,8 +21,6 @@ export interface TicketsWorld {
   admit(node: string, ticket: Ticket, socket: Socket): void
 }
 
-export const ticketCall = 'ingress.ticket'
-
 const idBytes = 16
 const validMs = 10_000
 const deadlineMs = 5_000
@@ -47,7 +45,7 @@ export class Tickets {
     const unusable = (why: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${why}`, { address })
     try {
       if (link.identity.node !== node) throw unusable(`is not node ${node} any more`)
-      const ticket = readTicket(await link.call(ticketCall, { trustedNetwork }, { deadlineMs }), 'ticket')
+      const ticket = readTicket(await link.call('ingress.ticket', { trustedNetwork }, { deadlineMs }), 'ticket')
       if (ticket.key === undefined && !trustedNetwork) throw unusable('offers no encryption')
       return ticket
     } finally {

@@ -395,6 +395,7 @@ class RunningPeer implements Peer {
       clock: this.#clock,
       relay: this.#relay,
       engine: (request, signal) => callEngine(this.#o.drivers, request, signal),
+      ingress: () => started(this.#ingress, 'ingress'),
       meet: (question) => this.#comingIn.asked(question, this.#ownKeys()),
       localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
     })
@@ -656,7 +657,6 @@ class RunningPeer implements Peer {
       address: () => this.address,
       options: this.#o,
       pool: this.#thePool(),
-      handlers: this.#handlers,
       membership: started(this.#membership, 'membership'),
       clock: this.#clock,
       random: systemRandom,

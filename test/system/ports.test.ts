@@ -1,7 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
+import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type Peer, type PeerOptions } from '../../lib/index.js'
@@ -100,7 +102,7 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
 
 t.test('no request fails during an update, a drain and scaling down', async (t) => {
   const published = await unusedPort()
-  await deploy(a, { name: 'rolled', mode: { replicas: 3 }, ports: [{ published }] })
+  await deploy(a, { name: 'rolled', mode: { replicas: 3 }, update: { monitorMs: 500 }, ports: [{ published }] })
   for (const host of hosts) await answers(host, published)
   const [served, failures, over] = [new Set<string>(), [] as unknown[], new AbortController()]
   const clients = hosts.map(async (host) => {
@@ -162,6 +164,28 @@ t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes
   }
   await a.services.scale('frozen', 1)
   t.ok(await answers(hostC, published))
+})
+
+t.test('a task that fails its health probe is only the last resort', async (t) => {
+  const [published, dir] = [await unusedPort(), t.testdir()]
+  const health = {
+    command: ['sh', '-c', 'test ! -e "$0/$SKEIN_TASK"', dir],
+    intervalMs: 200,
+    startIntervalMs: 200,
+    retries: 1_000,
+  }
+  await deploy(a, { name: 'ill', task: { ...echoTask, health }, mode: { replicas: 2 }, placement: on(b), ports: [{ published }] })
+  const ill = await answers(hostB, published)
+  writeFileSync(join(dir, ill), '')
+  const served = async (host: string) => [
+    ...new Set(await Promise.all(Array.from({ length: 30 }, () => answers(host, published)))),
+  ]
+  await eventually('its own node avoids it', async () => !(await served(hostB)).includes(ill))
+  await answers(hostC, published)
+  const [other = '', ...more] = await served(hostC)
+  t.same([other === ill, more], [false, []])
+  writeFileSync(join(dir, other), '')
+  await eventually('both serve again', async () => (await served(hostC)).length === 2)
 })
 
 t.test('host mode binds a port to one task of a node', async (t) => {

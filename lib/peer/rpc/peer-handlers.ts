@@ -10,6 +10,7 @@ import type { LogLine } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
+import type { Ingress } from '../../ingress/index.js'
 import type { Manager } from '../../manager/index.js'
 import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -23,6 +24,7 @@ export interface HandlerWorld {
   /** The last known managers, to which a worker redirects callers. */
   managers(): readonly ManagerAddress[]
   pool(): LinkPool
+  ingress(): Ingress
   readonly clock: Clock
   /** How a worker passes its clients' calls on. */
   readonly relay: ControlCaller
@@ -114,6 +116,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     const { task, request } = read(agentLogsSchema, value)
     return world.localLogs(task, readStreamParams('logs', request), signal)
   })
+  handlers.set('ingress.ticket', async (value, { identity }) => world.ingress().issueTicket(identity.node, value))
   handlers.set('raft.snapshot', async (value) => {
     const { from, piece } = read(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)

@@ -1,0 +1,43 @@
+import t from 'tap'
+import { ownSoftware } from '../../lib/model/level.js'
+import { planPlacement, summaryOf } from '../../lib/scheduler/index.js'
+import { BenchCluster } from '../orchestrator/bench-cluster.js'
+import { description } from '../store/harness.js'
+
+function twoNodes(): BenchCluster {
+  const cluster = new BenchCluster()
+  cluster.apply({ op: 'cluster.level', level: 3 })
+  for (const id of cluster.nodes(2))
+    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software: ownSoftware } })
+  return cluster
+}
+
+t.test('a fixed port admits one task a node, and the rest are told who has it', async (t) => {
+  for (const port of [{ published: 80, mode: 'host' }, '8080:80'] as const) {
+    const cluster = twoNodes()
+    const web = cluster.service('web', { replicas: 2, ports: [port] })
+    cluster.settleWithin()
+    const other = cluster.service('other', { ports: ['80:80'] })
+    const udp = cluster.service('udp', { ports: ['80:80/udp'] })
+    cluster.settleWithin()
+    t.equal(new Set(cluster.running(web).map(({ node }) => node)).size, 2)
+    t.equal(cluster.running(udp).length, 1)
+    const reports = [...planPlacement(cluster.tables, cluster.nowMs).explanations.values()]
+    t.strictSame(reports.map(summaryOf), ['no suitable node: port 80/tcp is taken on 2 nodes by a task of web'])
+    cluster.update(web, { replicas: 1, ports: [port] })
+    cluster.settleWithin()
+    t.equal(cluster.running(other).length, 1, 'the port is free once its task has ended')
+  }
+})
+
+t.test('an update replaces tasks that hold their port on every node', async (t) => {
+  const cluster = twoNodes()
+  const web = cluster.service('web', { replicas: 2, ports: ['80:80'] })
+  cluster.settleWithin()
+  cluster.update(web, { replicas: 2, ports: ['80:80'], task: { command: ['new'] } })
+  cluster.settleWithin()
+  t.strictSame(
+    cluster.running(web).map(({ specVersion }) => specVersion),
+    [2, 2],
+  )
+})
