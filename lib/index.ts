@@ -78,6 +78,7 @@ export type {
 } from './api/index.js'
 export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs } from './api/job-types.js'
 export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './api/kv-types.js'
+export type { DrainCall, Rollout, ServiceVersion } from './api/rollout-types.js'
 export type { SubscribeOptions, Subscription, Topics } from './api/topics/types.js'
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export {
@@ -97,7 +98,9 @@ export type { Schedule, ServiceMode } from './model/mode.js'
 export type { BindMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
 export type { Dependency, PreDeploy } from './model/order.js'
 export type { Port, ResolvedPort } from './model/port.js'
+export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/rollout-policy.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
+export type { FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
 export {
   type Client,
   connect,

@@ -5,10 +5,12 @@ import { retry } from '../base/retry.js'
 import type { LogOptions } from '../drivers/driver.js'
 import { checkPayload, type PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
+import type { ServicePlan } from '../model/service-plan.js'
 import { backup } from './backup.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
+import { requestDrain } from './drain.js'
 import type { Coordination } from './duty-types.js'
 import { events } from './events.js'
 import { follow } from './follow.js'
@@ -69,7 +71,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
   }
   /** Like `done`, but reads the service again after waiting. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>): Promise<Service> => {
-    const service = await done(o, act, ({ id }) => ({ type: 'converged', service: id }))
+    const service = await done(o, act, ({ id, specVersion }) => ({ type: 'converged', service: id, specVersion }))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
   }
   const logs = (name: string, which: Pick<LogRequest, 'service' | 'task'>, o: LogOptions | undefined) => {
@@ -107,6 +109,21 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
           if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
         })
       }),
+    rollback: (ref, o) =>
+      changed(o, () => {
+        const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
+        return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+      }),
+    versions: async (ref, o) => (await call('rollouts.versions', { ref }, o, { name: 'services.versions' })).items,
+    pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
+    resumeRollout: (ref, o) =>
+      changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
+    plan: async (spec, o) =>
+      (await call('rollouts.plan', { specs: [spec], missing: 'refuse' }, o, { name: 'services.plan' })).items[0] as ServicePlan,
+    planAll: async (specs, o) =>
+      (await call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })).items,
+    apply: async ({ spec, version }, o) =>
+      await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}) {
       refuseUnknown('services.converge', o, followOptions, sharedOptions)
       return converge(caller, clock, ref, o)
@@ -135,8 +152,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       get: (ref, o) => call('nodes.get', { ref }, o),
       list: (o) => call('nodes.list', {}, o),
       async drain(ref, o) {
-        const drain = (): Promise<Node> =>
-          call('nodes.availability', { ref, availability: 'drain' }, o, { ...waiting, name: 'nodes.drain' })
+        const drain = (): Promise<Node> => requestDrain(caller, ref, o)
         const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
         return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
       },
@@ -193,7 +209,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     },
     follow(goals, o) {
       refuseUnknown('follow', o, followOptions)
-      for (const goal of goals) refuseUnknown('follow', goal, ['type', 'service', 'node'])
+      for (const goal of goals) refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion'])
       return follow(caller, clock, goals, o)
     },
     clusterStatus: (o) => call('status', {}, o),

@@ -7,11 +7,13 @@ import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 import type { NodeRole } from '../model/node.js'
 import type { ServiceSpec } from '../model/service.js'
+import type { ServicePlan } from '../model/service-plan.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
 import { type ImageVerbs, imageSchemas } from './image-control.js'
 import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
+import type { ServiceVersion } from './rollout-types.js'
 import { keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
@@ -44,7 +46,11 @@ export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs {
   'ca.rotate': [Record<never, never>, CertificateAuthority]
   'nodes.list': [Record<never, never>, List<Node>]
   'nodes.get': [{ readonly ref: string }, Node]
-  'nodes.availability': [{ readonly ref: string; readonly availability: 'active' | 'pause' | 'drain' }, Node]
+  /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
+  'nodes.availability': [
+    { readonly ref: string; readonly availability: 'active' | 'pause' | 'drain'; readonly holdMs?: number },
+    Node,
+  ]
   'nodes.label': [{ readonly ref: string; readonly labels: Readonly<Record<string, string | null>> }, Node]
   'nodes.role': [{ readonly ref: string; readonly role: NodeRole }, Node]
   'nodes.remove': [{ readonly ref: string; readonly force: boolean }, null]
@@ -54,6 +60,13 @@ export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs {
   'services.replace': [{ readonly ref: string; readonly spec: ServiceSpec; readonly version: Version }, Service]
   'services.scale': [{ readonly ref: string; readonly replicas: number }, Service]
   'services.restart': [{ readonly ref: string }, Service]
+  'rollouts.rollback': [{ readonly ref: string; readonly to?: number }, Service]
+  'rollouts.steer': [{ readonly ref: string; readonly action: 'pause' | 'resume' }, Service]
+  'rollouts.versions': [{ readonly ref: string }, { readonly items: readonly ServiceVersion[] }]
+  'rollouts.plan': [
+    { readonly specs: readonly ServiceSpec[]; readonly missing: 'refuse' | 'assume' },
+    { readonly items: readonly ServicePlan[] },
+  ]
   'services.remove': [{ readonly ref: string }, null]
   'services.endpoints': [{ readonly ref: string }, List<Endpoint>]
   /**
@@ -165,6 +178,8 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'services.get',
   'services.list',
   'services.endpoints',
+  'rollouts.versions',
+  'rollouts.plan',
   'tasks.list',
   'tasks.get',
   'tasks.why',
@@ -191,7 +206,9 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
  * Reads that a manager without quorum answers from its own tables, marked stale. Key reads are excluded because programs base
  * decisions on their values.
  */
-export const maybeStaleVerbs: ReadonlySet<Verb> = new Set([...readVerbs].filter((verb) => !/^(?:kv|images|builds)\./.test(verb)))
+export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
+  [...readVerbs].filter((verb) => verb !== 'rollouts.plan' && !/^(?:kv|images|builds)\./.test(verb)),
+)
 
 /** The error for a write that may or may not have been applied. */
 export function unknownOutcome(
@@ -233,7 +250,11 @@ const verbSchemas = {
   'ca.rotate': nothing,
   'nodes.list': nothing,
   'nodes.get': byRef,
-  'nodes.availability': v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']) }),
+  'nodes.availability': v.strictObject({
+    ref,
+    availability: v.picklist(['active', 'pause', 'drain']),
+    holdMs: v.optional(count),
+  }),
   'nodes.label': v.strictObject({ ref, labels: labelChanges }),
   'nodes.role': v.strictObject({ ref, role: v.picklist(['manager', 'worker']) }),
   'nodes.remove': v.strictObject({ ref, force: v.boolean() }),
@@ -245,6 +266,10 @@ const verbSchemas = {
   'services.restart': byRef,
   'services.remove': byRef,
   'services.endpoints': byRef,
+  'rollouts.rollback': v.strictObject({ ref, to: v.optional(count) }),
+  'rollouts.steer': v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
+  'rollouts.versions': byRef,
+  'rollouts.plan': v.strictObject({ specs: v.array(spec), missing: v.picklist(['refuse', 'assume']) }),
   'tasks.list': v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
   'tasks.get': byRef,
   'tasks.why': byRef,

@@ -5,22 +5,15 @@ import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { pullingWords } from '../model/image.js'
+import { isUnderWay } from '../model/rollout.js'
 import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
-import {
-  exhaustedError,
-  notConvergedText,
-  type Outlook,
-  outlookOfEnds,
-  outlookOfService,
-  restsText,
-  trialLeftMs,
-  trialMs,
-} from './outlook.js'
+import { notConvergedText, type Outlook, outlookOfEnds, outlookOfService, restsText, trialLeftMs, trialMs } from './outlook.js'
 import { isJobAtWork, jobFailure, outlookInMode } from './outlook-modes.js'
-import { readTasks, readTasksOfRemoved } from './read-tasks.js'
-import type { Change, Followed, FollowOptions, Goal, Progress, Task } from './types.js'
+import { readTasks, readTasksOfRemoved, type TaskReading } from './read-tasks.js'
+import { failureOf, outlookInRollout } from './rollout-end.js'
+import type { Change, Followed, FollowOptions, Goal, Progress, Service, Task } from './types.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
 const patienceMs = 60_000
@@ -28,6 +21,9 @@ const patienceMs = 60_000
 const lookEveryMs = 1_000
 /** The pause after a poll, as a multiple of its duration. Following 100,000 tasks must not keep a manager busy. */
 const restFactor = 4
+/** From this many slots on, a rollout's tasks are listed again only after `restPerSlotMs` for each slot. */
+const manySlots = 50
+const restPerSlotMs = 2
 /** The most goals that are polled concurrently. */
 const looksMax = 8
 
@@ -38,6 +34,8 @@ interface Look {
   readonly isStale: boolean
   /** The leader's wall clock, if it is known. */
   readonly leaderMs: number | undefined
+  /** The trial period of the service's tasks. */
+  readonly monitorMs?: number
   /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
   /** Builds the timeout error, which explains why the goal is not reached. */
@@ -52,7 +50,7 @@ export async function* follow(
   caller: ControlCaller,
   clock: Clock,
   goals: readonly Goal[],
-  { signal, timeoutMs, monitorMs = Math.min(trialMs, (timeoutMs ?? patienceMs) / 3) }: FollowOptions = {},
+  { signal, timeoutMs, monitorMs }: FollowOptions = {},
 ): AsyncGenerator<Followed> {
   if (goals.length === 0) return
   // One signal for the watch and for every call under it.
@@ -96,7 +94,7 @@ class GoalTracker {
   readonly #clock: Clock
   readonly #goal: Goal
   readonly #timeoutMs: number | undefined
-  readonly #monitorMs: number
+  readonly #monitorMs: number | undefined
   readonly #signal: AbortSignal
   readonly #beganMs: number
   /** When the goal last made progress. */
@@ -104,6 +102,10 @@ class GoalTracker {
   #bestRunning = 0
   /** The latest reports of the pulls under way. */
   #pulls = ''
+  /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
+  #rollingAtMs = Number.NEGATIVE_INFINITY
+  /** The last reading of the service's tasks, and until when it may serve again. */
+  #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
   #stableSinceMs: number | undefined
   #lookAtMs: number
@@ -119,7 +121,7 @@ class GoalTracker {
     caller: ControlCaller,
     clock: Clock,
     goal: Goal,
-    { timeoutMs, monitorMs }: { readonly timeoutMs: number | undefined; readonly monitorMs: number },
+    { timeoutMs, monitorMs }: { readonly timeoutMs: number | undefined; readonly monitorMs: number | undefined },
     signal: AbortSignal,
   ) {
     this.#caller = caller
@@ -174,7 +176,7 @@ class GoalTracker {
     this.#bestRunning = Math.max(this.#bestRunning, progress.running)
     this.#stableSinceMs = outlook.isReached && !isStale ? (this.#stableSinceMs ?? nowMs) : undefined
     if (this.#stableSinceMs !== undefined) {
-      const leftMs = trialLeftMs(outlook, nowMs - this.#stableSinceMs, leaderMs, this.#monitorMs)
+      const leftMs = trialLeftMs(outlook, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
       if (leftMs <= 0) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
@@ -198,7 +200,7 @@ class GoalTracker {
 
   get #endMs(): number {
     if (this.#timeoutMs !== undefined) return this.#beganMs + this.#timeoutMs
-    return Math.min(this.#beganMs + deadlineMsMax, this.#advancedMs + patienceMs)
+    return Math.min(Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax, this.#advancedMs + patienceMs)
   }
 
   readonly #head = (): CallHead => ({
@@ -210,7 +212,7 @@ class GoalTracker {
   async #read(): Promise<Look> {
     switch (this.#goal.type) {
       case 'converged':
-        return await this.#readService(this.#goal.service)
+        return await this.#readService(this.#goal.service, this.#goal.specVersion)
       case 'removed':
         return await this.#readRemoved(this.#goal.service)
       case 'drained':
@@ -218,21 +220,39 @@ class GoalTracker {
     }
   }
 
-  async #readService(ref: string): Promise<Look> {
+  async #readService(ref: string, awaited: number | undefined): Promise<Look> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = service.id
-    const { items, stale, atMs } = await readTasks(this.#caller, { service: service.id }, this.#head)
-    const outlook = outlookInMode(service, items, outlookOfService)
+    const { items, stale, atMs } = await this.#tasksOf(service)
+    const policyMs = service.spec.update?.monitorMs
+    const shortMs = (this.#timeoutMs ?? patienceMs) / 3
+    const ownMs = this.#monitorMs ?? (policyMs === undefined && shortMs < trialMs ? shortMs : undefined)
+    const outlook = outlookInRollout(service, outlookInMode(service, items, outlookOfService), ownMs)
+    if (isUnderWay(service.rollout) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isJobAtWork(service, items)) this.#advancedMs = this.#clock.now()
     const { exhausted, progress } = outlook
     return {
       outlook,
       isStale: stale,
       leaderMs: atMs,
-      failure: exhausted ? exhaustedError(service, exhausted) : (jobFailure(service) ?? lastingRejectionOf(service, items)),
+      // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling.
+      monitorMs: ownMs ?? Math.min(policyMs ?? trialMs, trialMs),
+      failure:
+        (await failureOf(this.#caller, service, items, { awaited, exhausted })) ??
+        jobFailure(service) ??
+        (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, items)),
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
     }
+  }
+
+  /** During a rollout the record decides, and the tasks are only shown. So a long list is read seldom. */
+  async #tasksOf({ id, rollout, desired, specVersion }: Service): Promise<TaskReading> {
+    const [last, nowMs] = [this.#reading, this.#clock.now()]
+    if (isUnderWay(rollout) && last?.specVersion === specVersion && nowMs < last.untilMs) return last.tasks
+    const tasks = await readTasks(this.#caller, { service: id }, this.#head)
+    this.#reading = { tasks, specVersion, untilMs: desired < manySlots ? nowMs : nowMs + desired * restPerSlotMs }
+    return tasks
   }
 
   async #readRemoved(service: string): Promise<Look> {

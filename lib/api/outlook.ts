@@ -2,14 +2,12 @@
 
 import { SkeinError } from '../base/errors.js'
 import { isFailing } from '../model/health.js'
+import { defaultMonitorMs } from '../model/rollout.js'
 import { isTerminal, notReplacedWords, rank } from '../model/task.js'
 import type { Progress, Service, Task, TaskRest } from './types.js'
 
-/**
- * The trial period: a new task counts as successful once it has run this long. It equals `trialMs` in `orchestrator/update`, so
- * success is never reported before a rolling update would proceed.
- */
-export const trialMs = 5_000
+/** The default trial period: a new task counts as successful once it has run this long. */
+export const trialMs = defaultMonitorMs
 
 export interface Outlook {
   readonly progress: Progress
@@ -34,11 +32,14 @@ export function outlookOfService(service: Service, tasks: readonly Task[]): Outl
     slots: newest.map((task) => ({ slot: task.slot, state: task.observed, node: task.nodeName, why: task.why })),
     ...rests,
   }
+  // With start-first, an old task runs beside its successor until the successor has proved itself.
+  const isDoubled = tasks.some((task) => !task.current && !task.away && shouldRun(task) && task.observed === 'running')
   // After a scale-down the leader takes a moment to choose the slots to remove. A failed slot may still be chosen.
   const isPlanned = newest.length <= service.desired
   return {
     progress,
-    isReached: running.length === service.desired && newest.length === service.desired && rests.ending === undefined,
+    isReached:
+      running.length === service.desired && newest.length === service.desired && rests.ending === undefined && !isDoubled,
     onTrial: running.filter(({ finished }) => !finished),
     exhausted: isPlanned ? tasks.find((task) => hasGivenUp(service, task)) : undefined,
   }
@@ -69,8 +70,8 @@ export function trialLeftMs(
   return monitorMs - Math.max(watchedMs, leaderMs - newestMs)
 }
 
-export function exhaustedError(service: Service, failed: Task): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
-  const words = `${service.name}: gave up on ${failed.name} after its restart attempts; last: ${failed.why}`
+export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
+  const words = `${service.name}: gave up on ${failed.name} after its restart attempts; last: ${failed.why}${tail}`
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', words, { task: failed })
 }
 

@@ -15,6 +15,7 @@ import type { ClusterEvent, EventOptions } from './event-types.js'
 import type { Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
+import type { DrainCall, Rollout, ServiceRollouts } from './rollout-types.js'
 import type { Topics } from './topics/types.js'
 
 /** Raft index of the last change; opaque, comparable. */
@@ -45,7 +46,8 @@ export interface Call {
  * that
  * are down are not waited for.
  *
- * With `wait`, `deadlineMs` covers both the write and the wait. By default the wait ends after a minute without progress, or
+ * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end.
+ * Any other wait ends after a minute without progress, or
  * after an hour. A newly running replica counts as progress, and so does a process that is still stopping. A failed wait does
  * not undo the change.
  */
@@ -67,6 +69,10 @@ export interface Service extends Meta {
   /** The ports of the spec with their defaults, and with the free ports that the cluster chose. */
   readonly ports?: readonly ResolvedPort[]
   readonly previous?: ServiceSpec
+  /** Absent until the service is updated. */
+  readonly rollout?: Rollout
+  /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */
+  readonly update?: { readonly state: string; readonly message: string }
   readonly specVersion: number
   /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
@@ -114,6 +120,8 @@ export interface Node extends Meta {
   /** The target role of a promotion or demotion in progress. */
   readonly becoming: NodeRole | undefined
   readonly availability: Availability
+  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time. */
+  readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
   readonly state: NodeState
   readonly why: string
   readonly leader: boolean
@@ -255,7 +263,9 @@ export interface WatchOptions {
 export interface Progress {
   readonly desired: number
   readonly running: number
-  readonly phase: 'rolling' | 'verifying' | 'converged'
+  readonly phase: 'rolling' | 'rolling-back' | 'verifying' | 'converged'
+  /** What the rollout waits for, or why it rolls back. */
+  readonly reason?: string
   readonly slots: readonly {
     readonly slot: number
     readonly state: string
@@ -281,8 +291,11 @@ export interface TaskRest {
 
 /** What `follow` waits for. */
 export type Goal =
-  /** Every slot of the service runs the current spec, and all obsolete tasks have ended. */
-  | { readonly type: 'converged'; readonly service: string }
+  /**
+   * Every slot of the service runs the current spec, and all obsolete tasks have ended. With `specVersion`, the goal fails with
+   * ERR_SKEIN_VERSION_CONFLICT if another deploy supersedes that version.
+   */
+  | { readonly type: 'converged'; readonly service: string; readonly specVersion?: number }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }
   /** Every process on a drained node has ended. */
@@ -290,12 +303,11 @@ export type Goal =
 
 export interface FollowOptions {
   readonly signal?: AbortSignal
-  /** The timeout for each goal. Default: a minute without progress, and an hour at most. */
+  /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
   readonly timeoutMs?: number
   /**
-   * How long tasks must have run before a service counts as converged, in milliseconds. Default 5,000, as long as a rolling
-   * update watches
-   * them, or a third of `timeoutMs` if that is less.
+   * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
+   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less.
    */
   readonly monitorMs?: number
 }
@@ -311,7 +323,7 @@ export interface Filter {
   readonly labels?: Readonly<Record<string, string>>
 }
 
-export interface Services {
+export interface Services extends ServiceRollouts {
   create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
   /**
    * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
@@ -335,6 +347,7 @@ export interface Services {
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
    * `Cluster.follow` does the same for several services at once.
    * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
+   * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
    */
   converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
@@ -513,7 +526,7 @@ export interface Nodes {
   get(ref: string, o?: Call): Promise<Node>
   list(o?: Call): Promise<List<Node>>
   /** Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended. */
-  drain(ref: string, o?: WaitingCall): Promise<Node>
+  drain(ref: string, o?: DrainCall): Promise<Node>
   /** Assigns the node no new tasks. Running tasks stay. */
   pause(ref: string, o?: Call): Promise<Node>
   /**

@@ -9,13 +9,13 @@ import type { Secret } from '../model/secret.js'
 import { type Row, splitKey } from '../store/rows.js'
 
 /**
- * Yields services with their current spec, keys, secrets, configs, networks, settings, and node labels and availability. Tasks,
+ * Yields services with their kept specs, keys, secrets, configs, networks, settings, and node labels and availability. Tasks,
  * certificates, tokens, roots, leases and answered requests only apply to the old cluster and are dropped.
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param openSecret Returns a secret's plaintext. The backup is sealed with its own key.
  */
 export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | RegistryLogin) => Uint8Array): Generator<Row> {
-  const specVersions = new Map<string, number>()
+  const specVersions = new Map<string, readonly number[]>()
   for (const row of rows) {
     if (row.record === undefined) continue
     switch (row.kind) {
@@ -30,12 +30,15 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
       case 'service':
         // A backup holds no tasks, so a one-off job or the last scheduled run would run again.
         if (isOneOff(row.record.spec)) break
-        specVersions.set(row.key, row.record.specVersion)
         yield row.record.spec.mode?.schedule ? { ...row, record: { ...row.record, restartedVersion: undefined } } : row
+        specVersions.set(
+          row.key,
+          [row.record, ...(row.record.kept ?? [])].map(({ specVersion }) => specVersion),
+        )
         break
       case 'spec': {
         const [service, version] = splitKey(row.key)
-        if (specVersions.get(service) === version) yield row
+        if (specVersions.get(service)?.includes(version)) yield row
         break
       }
       // Without the slot rows, the new cluster would reuse task ids of the old cluster.

@@ -3,6 +3,7 @@ export const exitCodes = {
   done: 0,
   failed: 1,
   usage: 2,
+  rolledBack: 3,
   exhausted: 4,
   unreachable: 5,
   timedOut: 124,
@@ -16,7 +17,8 @@ Exit codes:
   0    done
   1    refused or failed
   2    wrong usage
-  4    restart attempts exhausted
+  3    rolled back
+  4    rollout paused, or restart attempts exhausted
   5    no quorum, or nobody reachable
   124  timed out; what was asked for may still happen
   130  interrupted; what was begun goes on and is not undone`
@@ -27,6 +29,9 @@ export function exitCodeOf(error: unknown): ExitCode {
     case 'ERR_SKEIN_INVALID_OPTION':
     case 'ERR_SKEIN_BAD_JOIN_STRING':
       return exitCodes.usage
+    case 'ERR_SKEIN_ROLLED_BACK':
+      return exitCodes.rolledBack
+    case 'ERR_SKEIN_UPDATE_PAUSED':
     case 'ERR_SKEIN_TASKS_EXHAUSTED':
       return exitCodes.exhausted
     case 'ERR_SKEIN_NO_QUORUM':

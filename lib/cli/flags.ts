@@ -92,3 +92,9 @@ export function instant(text: string, nowMs: number): Date | undefined {
   const at = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN
   return Number.isNaN(at) ? undefined : new Date(at)
 }
+
+/** A version that a plan has printed. After a restore from a backup, versions are far larger than counts. */
+export function planVersion(text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('Expected the whole number that the plan has printed.')
+}

@@ -13,6 +13,7 @@ import { addNodeCommands } from './commands/node.js'
 import { addPayloadCommands } from './commands/payload.js'
 import { addRaftCommands } from './commands/raft.js'
 import { addRegistryCommands } from './commands/registry.js'
+import { addRolloutCommands } from './commands/rollout.js'
 import { addSecurityCommands } from './commands/security.js'
 import { addServiceCommands } from './commands/service.js'
 import { addStackCommands } from './commands/stack.js'
@@ -43,6 +44,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addDoctorCommand(program, act)
   addNodeCommands(program, act)
   addServiceCommands(program, act, world)
+  addRolloutCommands(program, act)
   addStackCommands(program, act)
   addTaskCommands(program, act)
   addEventsCommand(program, act)

@@ -50,6 +50,8 @@ export class Lines implements View {
       last: progress,
       cancelNaming: undefined,
     }
+    const reason = reasonText(progress)
+    if (reason !== undefined && (!this.#said.has(name) || reason !== reasonText(said.last))) this.#say(`${name} ${reason}`)
     this.#said.set(name, said)
     said.last = progress
     for (const each of progress.slots) this.#showSlot(name, each, said)
@@ -144,7 +146,9 @@ export class Block implements View {
     const filled = desired === 0 ? barWidth : Math.round((barWidth * Math.min(running, desired)) / desired)
     const head = cut(`${before}${'█'.repeat(filled)}${'░'.repeat(barWidth - filled)}  ${phase}`, columns - 1)
     const sorted = [...slots].sort((a, b) => Number(a.state === 'running') - Number(b.state === 'running') || a.slot - b.slot)
+    const reason = reasonText(progress)
     const texts = [
+      ...(reason === undefined ? [] : [{ tone: 'waiting' as const, text: reason }]),
       ...away.map((task) => ({ tone: 'waiting' as const, text: awayText(task.name, task.node) })),
       ...ending.map((task) => ({ tone: 'waiting' as const, text: endingText(task.name, task.node) })),
       ...sorted.map((slot) => ({
@@ -156,6 +160,10 @@ export class Block implements View {
     if (room > 0 && texts.length > room) lines.push(`  and ${texts.length - room} more`)
     return [head, ...lines]
   }
+}
+
+function reasonText({ phase, reason }: Progress): string | undefined {
+  return reason && `${phase === 'rolling-back' ? 'rolls back' : 'is held up'}: ${reason}`
 }
 
 function endingText(name: string, node: string): string {

@@ -1,6 +1,7 @@
 /** Waits until changes are done, several at once, with progress on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
 import type { Goal, Progress, Service } from '../api/types.js'
 import { isSkeinError } from '../base/errors.js'
+import { exitCodeOf, exitCodes } from './exit-codes.js'
 import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'
 import type { Session } from './session.js'
@@ -63,8 +64,9 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
  * @throws {SkeinError} ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED
  */
 export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes: readonly Outcome[]): void {
-  // Exhausted restart attempts decide the exit code, because the other services may still converge.
-  const gaveUp = (error: Error): boolean => isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED')
+  // A final failure decides the exit code, because the other services may still converge.
+  const gaveUp = (error: Error): boolean =>
+    exitCodeOf(error) === exitCodes.exhausted || exitCodeOf(error) === exitCodes.rolledBack
   const failures = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => Number(gaveUp(b)) - Number(gaveUp(a)))
   for (const error of failures)
     if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && !isRejected(error.detail.task))
@@ -75,8 +77,8 @@ export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes:
   throw first
 }
 
-export function awaitedService({ id, name }: Pick<Service, 'id' | 'name'>): Awaited {
-  return { name, goal: { type: 'converged', service: id } }
+export function awaitedService({ id, name, specVersion }: Pick<Service, 'id' | 'name'> & Partial<Service>): Awaited {
+  return { name, goal: { type: 'converged', service: id, ...(specVersion !== undefined && { specVersion }) } }
 }
 
 export function convergedText(

@@ -5,9 +5,9 @@ import type { KvOp } from './kv.js'
 import type { LeaseOp } from './lease.js'
 import type { EngineNetwork } from './network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from './node.js'
+import type { RollbackCause, RolloutStep } from './rollout.js'
 import type { Ensured, ServiceSpec } from './service.js'
 import type { DesiredState, TaskState } from './task.js'
-
 /**
  * The content of a raft log entry: a list of operations that is applied atomically.
  * Operations refer to tasks by handle and to slots by range, which keeps entries small.
@@ -89,7 +89,13 @@ export type Op =
   /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
   | { readonly op: 'nodes.forget'; readonly nodes: readonly string[] }
   | { readonly op: 'service.create'; readonly id: string; readonly spec: ServiceSpec }
-  | { readonly op: 'service.update'; readonly id: string; readonly spec: ServiceSpec; readonly ifVersion?: number }
+  | {
+      readonly op: 'service.update'
+      readonly id: string
+      readonly spec: ServiceSpec
+      readonly ifVersion?: number
+      readonly rollback?: RollbackCause
+    }
   /**
    * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
    * - `failed`: slots that are exhausted or in a restart delay start again at once. Running tasks stay. Deploy, update and scale
@@ -111,6 +117,7 @@ export type Op =
       readonly was?: number
       /** Starts a new spec version, because the task template, placement or restart policy changed. */
       readonly isNewSpec: boolean
+      readonly rollback?: RollbackCause
     }
   /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
   | { readonly op: 'service.remove'; readonly id: string }
@@ -118,6 +125,21 @@ export type Op =
   | { readonly op: 'job.start'; readonly id: string; readonly specVersion: number; readonly wallMs: number }
   /** Records that the pre-deploy task of this version succeeded. */
   | { readonly op: 'service.preDeployed'; readonly id: string; readonly specVersion: number }
+  /** Deletes the record of a service with very many tasks. The leader then removes the tasks in several commands. */
+  | { readonly op: 'service.retire'; readonly id: string }
+  /** `id` is the service's id. */
+  | { readonly op: 'rollout.step'; readonly id: string; readonly step: RolloutStep }
+  | { readonly op: 'rollout.steer'; readonly id: string; readonly action: 'pause' | 'resume' | 'dismiss' }
+  /** Paces the drain of a node. It follows the `node.update` that drains the node. */
+  | { readonly op: 'node.drain'; readonly id: string; readonly timeoutMs: number; readonly isHolding: boolean }
+  /** Names tasks that the drain ending at `untilMs` stops without a replacement. */
+  | {
+      readonly op: 'node.drained'
+      readonly id: string
+      readonly untilMs: number
+      readonly stopped: readonly string[]
+      readonly isExpired: boolean
+    }
   /** Creates one `pending` task in each slot of the inclusive range, with the slot's next generation. */
   | {
       readonly op: 'tasks.create'

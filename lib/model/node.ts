@@ -1,6 +1,7 @@
 import type { NodeCertificate } from './access.js'
 import type { Software } from './level.js'
 import type { Resources } from './resources.js'
+import type { Drain } from './rollout.js'
 
 /** The most nodes in a cluster. The list of all nodes must fit in one message. */
 export const nodesMax = 15_000
@@ -76,6 +77,8 @@ export interface Node {
   readonly isEphemeral?: boolean | undefined
   /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
   readonly isOwnAvailability?: boolean | undefined
+  /** Present only while `availability` is 'drain'. */
+  readonly drain?: Drain
 }
 
 /** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */

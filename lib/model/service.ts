@@ -9,6 +9,7 @@ import type { NetworkRef } from './network.js'
 import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
+import type { KeptVersion, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
 
 export interface TaskTemplate {
@@ -143,6 +144,8 @@ export interface ResolvedServiceSpec {
     readonly attemptsMax: number
     readonly windowMs: number
   }
+  /** The spec as the user gave it. Only a replaced version has it. */
+  readonly source?: ServiceSpec
 }
 
 /** The replicated record of a service. */
@@ -164,6 +167,12 @@ export interface Service {
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
+  /** The latest rollout. Absent until the service is updated. */
+  readonly rollout?: Rollout
+  /** The versions that a rollback can restore, oldest first. */
+  readonly kept?: readonly KeptVersion[]
+  /** The spec version during which the service was last scaled. A rollback to an earlier version keeps that scale. */
+  readonly scaledVersion?: number
 }
 
 /** What `services.ensure` remembers. See `model/ensure`. */

@@ -68,6 +68,8 @@ export interface Task {
   /** The leader's time when the observed state was recorded. */
   readonly observedAtMs: number
   readonly version: number
+  /** When the task was told to stop. Set only if its slot had a second live task, from level 3 on. */
+  readonly stopAtMs?: number
   /** The only node that may run this task of a global service. */
   readonly pinnedNode?: string | undefined
 }

@@ -12,7 +12,7 @@ import { maySuit, type SpecReader, specReader } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { fencesItself } from './fencing.js'
 import type { PlanStep } from './plan.js'
-import { isMeantToRun } from './task-facts.js'
+import { isMeantToRun, isServing, movesWithinBudget } from './task-facts.js'
 
 /** Plans every ready and active node, one per step. */
 export function* planEnforcement(view: View): Generator<PlanStep, void> {
@@ -45,7 +45,9 @@ function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
 
 function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] {
   const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
-  const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf)))
+  // The service's planner moves these, replacement first.
+  const isSpared = (task: Task): boolean => isServing(task) && movesWithinBudget(view, task)
+  const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
   const rest = tasks.filter((task) => !out.has(task))
   for (const task of tooMany(node, rest, specOf)) out.add(task)
   return [...out]

@@ -6,6 +6,7 @@
 import type { Op } from '../model/command.js'
 import { isFailing } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
+import { isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
@@ -25,6 +26,8 @@ const open: Gate = { state: 'open' }
 export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec): Gate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
+  // A rollback restores a version that has passed the gate before.
+  if (service.rollout?.rollback !== undefined) return open
   if (desiredOf(view, spec) === 0 || hasPassed(view, service, spec)) return open
   const gates = dependsOn.map(resolveDependency).map((dependency) => {
     const gate = dependencyGate(view, dependency)
@@ -63,9 +66,16 @@ function dependencyGate(view: View, { service: name, condition }: Required<Depen
       : startingCounts && task.observed === 'starting'
   const isMet =
     run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
-  return isMet
-    ? open
-    : { state: 'wait', reason: `waits for ${name} to ${condition === 'service_started' ? 'start' : 'be healthy'}` }
+  // The dependency's new version may still be rolled back.
+  const isRolling = isUnderWay(other.rollout)
+  if (isMet && !isRolling) return open
+  const { failures, pendingCount } = view.census(other.id)
+  const isTroubled =
+    other.rollout?.phase === 'paused' ||
+    pendingCount > 0 ||
+    [...failures].some(({ specVersion }) => specVersion === other.specVersion)
+  const reason = `waits for ${name} to ${condition === 'service_started' ? 'start' : 'be healthy'}`
+  return { state: 'wait', reason, ...(isTroubled && !isRolling && { isStuck: true }) }
 }
 
 function completionGate(run: Run): Gate {

@@ -18,7 +18,16 @@ export function newTry(view: View, service: string): readonly Op[] {
   const record = view.service(service)
   // Managers at level 1 lack this operation. There, only a changed spec resets the attempts.
   if (record === undefined || levelOf(view.cluster) < 2) return []
-  return hasUsed(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
+  const ops: Op[] = hasUsed(view, record) ? [{ op: 'service.restart', id: service, tasks: 'failed' }] : []
+  const { phase, isDismissed } = record.rollout ?? {}
+  return phase === 'rolled-back' && !isDismissed ? [...ops, { op: 'rollout.steer', id: service, action: 'dismiss' }] : ops
+}
+
+/** Like `newTry`, but a deploy or update also continues a rollout that a failure has paused. Scaling does not. */
+export function newDeploy(view: View, service: string): readonly Op[] {
+  const { phase, isPausedByRequest } = view.service(service)?.rollout ?? {}
+  const resume: Op = { op: 'rollout.steer', id: service, action: 'resume' }
+  return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
 
 function hasUsed(view: View, record: Service): boolean {

@@ -38,10 +38,17 @@ function nodeOf(view: View, { node }: Task): Node | undefined {
 function deathsInARow(view: View, tasks: readonly Task[], last: Task): readonly Task[] {
   const deaths: Task[] = []
   for (const task of tasks.filter(({ generation }) => generation <= last.generation).reverse()) {
+    if (isSameDeath(task, deaths.at(-1))) continue
     if (!diedWithNode(view, task) || survivedMs(view, tasks, task) >= settledMs) break
     deaths.push(task)
   }
   return deaths
+}
+
+/** During an exchange, one death of a node can end two tasks of a slot. */
+function isSameDeath(task: Task, later: Task | undefined): boolean {
+  if (later === undefined || task.node !== later.node) return false
+  return !isTerminal(task.observed) || (task.specVersion !== later.specVersion && task.observedAtMs === later.observedAtMs)
 }
 
 function survivedMs(view: View, tasks: readonly Task[], task: Task): number {

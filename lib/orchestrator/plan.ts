@@ -30,6 +30,33 @@ export function runPlanner(planner: Planner, view: View, nowMs: number, shouldYi
   return { ops, wakeAtMs, more: false }
 }
 
+export const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
+
+/** Slots or tasks looked at between two steps: some milliseconds of work. */
+const itemsPerStep = 2_000
+
+/** Visits all items, with an empty step now and then. */
+export function* inSteps<Item>(items: Iterable<Item>, visit: (item: Item) => unknown): Generator<PlanStep, void> {
+  let looked = 0
+  for (const item of items) {
+    visit(item)
+    if (++looked % itemsPerStep === 0) yield nothing
+  }
+}
+
+/** The tasks of removed services, in pieces of one step each. */
+export function* leftoversOf(view: View): Generator<readonly Task[], void> {
+  let tasks: Task[] = []
+  for (const service of [...view.servicesOfTasks()].filter((id) => view.service(id) === undefined)) {
+    for (const task of view.tasksOfService(service)) {
+      if (tasks.push(task) < itemsPerStep) continue
+      yield tasks
+      tasks = []
+    }
+  }
+  yield tasks
+}
+
 /** The earlier of two times, where undefined means never. */
 export function earlier(a: number | undefined, b: number | undefined): number | undefined {
   if (a === undefined || b === undefined) return a ?? b
@@ -63,18 +90,25 @@ export class TaskChanges {
     this.#run.push(task.handle)
   }
 
-  create(slot: number, desired: 'ready' | 'running', startAfterMs: number | undefined, pinnedNode?: string): void {
+  /** @param specVersion Default: the version that is passed to `ops`. */
+  create(
+    slot: number,
+    desired: 'ready' | 'running',
+    startAfterMs: number | undefined,
+    pinnedNode?: string,
+    specVersion?: number,
+  ): void {
     const last = pinnedNode === undefined ? this.#create.at(-1) : undefined
-    if (last !== undefined && last.slotTo === slot - 1 && last.desired === desired && last.startAfterMs === startAfterMs)
-      last.slotTo = slot
-    else this.#create.push({ slotFrom: slot, slotTo: slot, desired, startAfterMs, pinnedNode })
+    const isAlike = last?.desired === desired && last.startAfterMs === startAfterMs && last.specVersion === specVersion
+    if (isAlike && last.slotTo === slot - 1) last.slotTo = slot
+    else this.#create.push({ slotFrom: slot, slotTo: slot, desired, startAfterMs, pinnedNode, specVersion })
   }
 
-  ops(service: string, specVersion: number): Op[] {
+  ops(service: string, currentVersion: number): Op[] {
     const ops: Op[] = []
     if (this.#remove.length > 0) ops.push({ op: 'tasks.desire', tasks: this.#remove, desired: 'remove' })
     if (this.#shutdown.length > 0) ops.push({ op: 'tasks.desire', tasks: this.#shutdown, desired: 'shutdown' })
-    for (const { slotFrom, slotTo, desired, startAfterMs, pinnedNode } of this.#create) {
+    for (const { slotFrom, slotTo, desired, startAfterMs, pinnedNode, specVersion = currentVersion } of this.#create) {
       ops.push({
         op: 'tasks.create',
         service,
@@ -95,6 +129,7 @@ export class TaskChanges {
 interface NewTasks {
   readonly slotFrom: number
   slotTo: number
+  readonly specVersion: number | undefined
   readonly pinnedNode: string | undefined
   readonly desired: 'ready' | 'running'
   readonly startAfterMs: number | undefined

@@ -8,17 +8,15 @@ import { isTerminal, settledMs, type Task } from '../model/task.js'
 import { speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
-import { earlier, type PlanStep } from './plan.js'
+import { earlier, inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
-import { type Slot, slotsOf } from './slots.js'
+import { type Slot, slotAt, slotsOf } from './slots.js'
 import { isMeantToRun, isOver } from './task-facts.js'
 
 /** Tasks become orphaned when their node has been down this long. Source: SwarmKit's defaultNodeDownPeriod. */
 export const orphanAfterMs = 24 * 60 * 60_000
 /** The leader must also have missed the node this long on its monotonic clock, because a wall clock can jump ahead. */
 export const missedForMs = 60 * 60_000
-const tasksPerStep = 2_000
-const slotsPerStep = 2_000
 
 /** Plans every service, then tasks of removed services, then nodes that are long down. */
 export function* planReaping(view: View, nowMs: number, silence: Silence = noSilence): Generator<PlanStep, void> {
@@ -27,25 +25,36 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
     const service = view.service(id)
     const spec = service && view.spec(id, service.specVersion)
     if (service === undefined || spec === undefined) continue
-    const slots: Slot[] = []
     const gone: Task[] = []
-    for (const slot of slotsOf(view, id)) {
-      slots.push(slot)
-      gone.push(...forgettable(view, slot, spec, history))
-      if (slots.length % slotsPerStep === 0) yield { ops: [], wakeAtMs: undefined }
-    }
-    yield { ops: [], wakeAtMs: undefined }
+    yield* inSteps(slotsToTidy(view, id, history), (slot) =>
+      gone.push(...forgettable(view, slotAt(view, id, slot), spec, history)),
+    )
+    yield nothing
     if (gone.length === 0) continue
+    const slots: Slot[] = []
+    if (gone.some((task) => task.specVersion === service.specVersion && speaksAgainstNode(task)))
+      yield* inSteps(slotsOf(view, id), (slot) => slots.push(slot))
     const settledAtMs = settlesAtMs(slots)
     const tried = settledAtMs <= nowMs ? new Set() : failurePerNode(slots, service.specVersion)
-    yield { ops: [], wakeAtMs: undefined }
+    yield nothing
+    // The task that stopped the last rollout stays for its logs.
+    const culprit = view.taskById(service.rollout?.failedTask ?? '')
+    const isKept = (task: Task): boolean => tried.has(task) || (task === culprit && task.desired !== 'remove')
     // Keep a self-fencing task that may still run on an unreachable node, because its replacement must wait for it.
-    const { ops } = removal(gone.filter((task) => !tried.has(task) && fencedInMs(view, task, silence) === 0))
+    const { ops } = removal(gone.filter((task) => !isKept(task) && fencedInMs(view, task, silence) === 0))
     const waits = Number.isFinite(settledAtMs) && gone.some((task) => tried.has(task))
     yield { ops, wakeAtMs: waits ? settledAtMs : undefined }
   }
-  yield* planLeftovers(view)
-  for (const { id } of [...view.nodes()]) yield planOrphans(view, id, nowMs, silence)
+  for (const some of leftoversOf(view)) yield removal(some.filter((task) => task.desired === 'remove' && mayGo(view, task)))
+  for (const { id, state } of [...view.nodes()]) if (state === 'down') yield planOrphans(view, id, nowMs, silence)
+}
+
+/** A steady slot has nothing to delete unless its history is too long. */
+function slotsToTidy(view: View, service: string, history: number): Uint32Array {
+  const { unsteady, histories } = view.census(service)
+  const slots = [...unsteady]
+  for (const [length, some] of histories) if (length > history) for (const slot of some) slots.push(slot)
+  return new Uint32Array(slots).sort()
 }
 
 function removal(tasks: readonly Task[]): PlanStep {
@@ -105,19 +114,6 @@ function failurePerNode(slots: readonly Slot[], specVersion: number): ReadonlySe
     }
   }
   return new Set(newest.values())
-}
-
-function* planLeftovers(view: View): Generator<PlanStep, void> {
-  let looked = 0
-  let tasks: Task[] = []
-  for (const task of view.tasks()) {
-    if (task.desired === 'remove' && view.service(task.service) === undefined && mayGo(view, task)) tasks.push(task)
-    if (++looked % tasksPerStep === 0) {
-      yield removal(tasks)
-      tasks = []
-    }
-  }
-  yield removal(tasks)
 }
 
 /** Orphans a node's tasks after `orphanAfterMs`. Until then the node may return and report their states. */

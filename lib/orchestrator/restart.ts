@@ -162,7 +162,7 @@ export function startsAtMs(
     // An unplaced predecessor is about to be shut down and will never run.
     if (task.node === undefined) continue
     const stopGraceMs = view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0
-    at = Math.max(at, createdAtMs + Math.max(predecessorWaitMs, stopGraceMs + killTimeMs))
+    at = Math.max(at, Math.max(createdAtMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopGraceMs + killTimeMs))
   }
   return at
 }

@@ -4,7 +4,7 @@ import { isTerminal, rank, type Task } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { type Verdict, verdictAfter } from './restart.js'
-import { isMeantToRun } from './task-facts.js'
+import { isLingering, isMeantToRun } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
 export interface Slot {
@@ -55,9 +55,20 @@ function furthest(a: Task, b: Task): Task {
   return rank(b.observed) >= rank(a.observed) ? b : a
 }
 
+export function slotAt(view: View, service: string, number: number): Slot {
+  return { number, tasks: [...view.tasksOfSlot(service, number)] }
+}
+
+/** The tasks that should run and still can. */
+export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
+  return tasks.filter(
+    (task) => isMeantToRun(task) && !isTerminal(task.observed) && (!nodeIsLost(view, task) || isLingering(view, task)),
+  )
+}
+
 export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {
   const kept = slot.tasks.filter((task) => task.desired !== 'remove')
-  const able = kept.filter((task) => isMeantToRun(task) && !isTerminal(task.observed) && !nodeIsLost(view, task))
+  const able = ableTasks(view, kept)
   const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
   const last = kept.findLast((task) => !able.includes(task))
   if (last === undefined) return filled ?? { state: 'vacant' }

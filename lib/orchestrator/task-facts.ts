@@ -1,6 +1,7 @@
 /** Predicates on tasks and their nodes that several planners share. */
 import type { Node } from '../model/node.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
+import { maySuit } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 
 /** True if the desired state is `ready` or `running`. */
@@ -34,4 +35,37 @@ export function nodeIsGone(view: View, task: Task): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
   return node === undefined || node.state === 'down'
+}
+
+/** A task, or a share of tasks. */
+export type Placed = Pick<Task, 'service' | 'specVersion' | 'node'>
+
+/** True if the task runs and is not being stopped. */
+export function isServing({ observed, desired }: Task): boolean {
+  return observed === 'running' && desired === 'running'
+}
+
+/** True for a running replica on a node whose drain is paced. It stays until its successor takes over. */
+export function isLingering(view: View, task: Task): boolean {
+  const node = view.node(task.node ?? '')
+  return node?.drain?.isExpired === false && node.state !== 'down' && task.observed === 'running' && isReplica(view, task)
+}
+
+/** True if a running task has to move by an exchange: its node is drained, or no longer suits a service with a budget. */
+export function mustLeave(view: View, task: Placed): boolean {
+  const node = view.node(task.node ?? '')
+  if (node?.availability !== 'active') return node?.drain !== undefined
+  return (
+    movesWithinBudget(view, task) && !maySuit(view, node, task, ({ service, specVersion }) => view.spec(service, specVersion))
+  )
+}
+
+export function movesWithinBudget(view: View, task: Placed): boolean {
+  return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
+}
+
+/** Global tasks never move, and the task of a job must not run twice. */
+function isReplica(view: View, { service, specVersion }: Placed): boolean {
+  const mode = view.spec(service, specVersion)?.mode
+  return mode !== undefined && !mode.isGlobal && mode.job === undefined
 }

@@ -1,18 +1,19 @@
 /**
- * Chooses the next step of a rolling update. Running slots are replaced one at a time, stop-first, once all earlier replacements
+ * Decides which tasks are outdated, and chooses the next step of an update below level 3. `rollout/` does that from level 3 on.
+ * Running slots are replaced one at a time, stop-first, once all earlier replacements
  * run. Slots that find no node within `searchMs` of losing theirs do not block the update. The first replacements are monitored
  * before more follow. Slots that are not running are replaced at once. Progress is derived from the tasks alone.
  */
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import { isTerminal, type Task } from '../model/task.js'
+import type { Task } from '../model/task.js'
 import { hasRoomFor, hasRoomInPlaceOf, isHomeless } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
 import type { Occupancy, Slot } from './slots.js'
-import { endedByItself, isMeantToRun } from './task-facts.js'
+import { endedByItself, type Placed } from './task-facts.js'
 import { ViewCache } from './view-cache.js'
 
 /** A slot that lost its node and finds no other within this time no longer blocks updates. */
@@ -30,6 +31,8 @@ export interface Place {
   readonly occupancy: Occupancy
   /** The node to which the slot of a global service is pinned. */
   readonly node?: string
+  /** The task that is to take over from the slot's running task. */
+  readonly successor?: Task
 }
 
 /** Decides which tasks are outdated. Caches its comparisons, so an instance is valid for one plan. */
@@ -56,7 +59,7 @@ export class Freshness {
    * True if the task has the current spec version, or has the same template and a node that the current placement allows.
    * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
    */
-  isCurrent(task: Task): boolean {
+  isCurrent(task: Placed): boolean {
     if (task.specVersion === this.#service.specVersion) return true
     const node = task.node === undefined ? undefined : this.#view.node(task.node)
     if (node === undefined || !this.#isSameTemplate(task.specVersion)) return false
@@ -112,9 +115,7 @@ export class Freshness {
 
   #tasksOn(node: string): number {
     let count = 0
-    for (const task of this.#view.tasksOfNode(node)) {
-      if (task.service === this.#service.id && isMeantToRun(task) && !isTerminal(task.observed)) count++
-    }
+    for (const { shares } of this.#view.census(this.#service.id).cohorts.values()) count += shares.get(node)?.meantToRun ?? 0
     return count
   }
 

@@ -3,13 +3,13 @@ import { isTerminal, type Task, taskId } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { startsAtMs } from './restart.js'
+import { isServing, nodeIsGone } from './task-facts.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
-  const before = [...view.tasksOfService(task.service)].filter(
-    ({ slot, generation }) => slot === task.slot && generation < task.generation,
-  )
+  const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
+  if (before.some((each) => isServing(each) && !nodeIsGone(view, each))) return 'waits for its turn to replace the task before it'
   const [unfenced] = before
     .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))
     .filter(({ inMs }) => inMs > 0)

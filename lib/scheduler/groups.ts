@@ -59,7 +59,7 @@ export function maySuit(view: View, node: Node, task: Pick<Task, 'service' | 'sp
 }
 
 /** True if the task's node is removed, down or drained. Tasks stay on paused and unknown nodes, as in Swarm. */
-export function nodeIsLost(view: View, task: Task): boolean {
+export function nodeIsLost(view: View, task: Pick<Task, 'node'>): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
   return node === undefined || node.state === 'down' || node.availability === 'drain'

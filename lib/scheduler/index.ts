@@ -15,6 +15,7 @@ export {
   type PlacementStep,
   placementSteps,
   planPlacement,
+  roomFor,
 } from './scheduler.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
 export { reportKeyOf } from './volumes.js'

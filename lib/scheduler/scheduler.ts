@@ -5,13 +5,13 @@
 
 import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
-import type { Service } from '../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { type Census, sharesOf } from '../store/census.js'
 import type { View } from '../store/view.js'
 import { explain, type PlacementReport } from './explain.js'
 import { Filters } from './filters.js'
-import { awaitsPlacement, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
-import { NodeTable } from './node-table.js'
+import { awaitsPlacement, countsForSpread, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
+import { NodeTable, status } from './node-table.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
@@ -107,8 +107,10 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (group.service !== service) {
       if (service !== undefined && index <= first.length) counts.set(service, table.ofService.slice())
       const counted = counts.get(group.service)
-      if (counted === undefined) countService(table, view.census(group.service))
-      else table.ofService.set(counted)
+      if (counted === undefined) {
+        countService(table, view.census(group.service))
+        discountIncumbents(table, view, group)
+      } else table.ofService.set(counted)
     }
     service = group.service
     yield* placer.place(group)
@@ -119,13 +121,49 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 export function obstacleFor(view: View, { id, specVersion }: Service, nowMs = 0): PlacementReport | undefined {
   const spec = view.spec(id, specVersion)
   if (spec === undefined) return undefined
-  const table = new NodeTable(view)
-  const specOf = specReader(view)
-  for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
-  countService(table, view.census(id))
+  const table = tableFor(view, id)
   const group: Group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks: [0] }
   const filters = new Filters(table, group)
   return filters.fillRoom() > 0 ? undefined : explain(table, filters, group, 0, nowMs)
+}
+
+/** How many more tasks of this spec would fit, at most `count` per node, if one node took tasks again or took none. */
+export function roomFor(
+  view: View,
+  service: string,
+  spec: ResolvedServiceSpec,
+  count: number,
+  { opened, closed }: { readonly opened?: string | undefined; readonly closed?: string },
+): number {
+  const table = tableFor(view, service)
+  for (const [row, { id }] of table.nodes.entries()) {
+    if (id === opened) table.status[row] = status.open
+    if (id === closed) table.status[row] = status.drained
+  }
+  return new Filters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillRoom()
+}
+
+function tableFor(view: View, service: string): NodeTable {
+  const table = new NodeTable(view)
+  const specOf = specReader(view)
+  for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
+  countService(table, view.census(service))
+  return table
+}
+
+/**
+ * A task that has a successor does not count for spreading. Otherwise successors would avoid their own nodes, and an update would
+ * leave the service unevenly spread. With `maxPerNode` both tasks count, because that limit holds at all times.
+ */
+function discountIncumbents(table: NodeTable, view: View, { service, spec }: Group): void {
+  if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
+  for (const slot of view.census(service).unsteady) {
+    const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))
+    const row = live.length > 1 ? table.row(live[0]?.node ?? '') : undefined
+    if (row === undefined || table.ofService[row] === 0) continue
+    table.ofService[row]! -= 1
+    table.total[row]! -= 1
+  }
 }
 
 function partOf(groups: readonly Group[], has: (handle: number) => boolean): readonly Group[] {

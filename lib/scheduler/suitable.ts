@@ -42,13 +42,13 @@ function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceS
   const { maxPerNode } = spec.placement
   const { reserve } = spec.task
   if (maxPerNode === 0 && reserve.cpuNanos === 0 && reserve.memoryBytes === 0) return true
-  let held = noResources
-  let ofService = 0
-  for (const task of view.tasksOfNode(node.id)) {
-    if (task === without || !holdsResources(task)) continue
-    if (maxPerNode > 0 && task.service === id && countsForSpread(task) && stays(task)) ofService++
-    held = addResources(held, view.spec(task.service, task.specVersion)?.task.reserve ?? noResources)
+  const held = { cpuNanos: 0, memoryBytes: 0 }
+  for (const [task, count] of holdersOn(view, node, without)) {
+    held.cpuNanos += task.reserve.cpuNanos * count
+    held.memoryBytes += task.reserve.memoryBytes * count
   }
+  const counts = (task: Task): boolean => task.service === id && task !== without && countsForSpread(task) && stays(task)
+  const ofService = maxPerNode === 0 ? 0 : [...view.tasksOfNode(node.id)].filter(counts).length
   const capacity = node.description?.resources ?? noResources
   return fits(addResources(held, reserve), capacity) && (maxPerNode === 0 || ofService < maxPerNode)
 }
@@ -56,10 +56,21 @@ function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceS
 function hasPortTaken(view: View, node: Node, spec: ResolvedServiceSpec, without: Task | undefined): boolean {
   const needed = claimsOfTask(spec.task)
   if (needed.length === 0) return false
-  for (const task of view.tasksOfNode(node.id)) {
-    if (task === without || !holdsResources(task)) continue
-    const held = claimsOfTask(view.spec(task.service, task.specVersion)?.task ?? {})
-    if (held.some((each) => needed.some((claim) => collide(claim, each)))) return true
+  for (const [task] of holdersOn(view, node, without)) {
+    if (claimsOfTask(task).some((each) => needed.some((claim) => collide(claim, each)))) return true
   }
   return false
+}
+
+/** The templates of the node's unfinished tasks, each with its number of tasks. */
+function* holdersOn(
+  view: View,
+  node: Node,
+  without: Task | undefined,
+): Generator<readonly [ResolvedServiceSpec['task'], number]> {
+  for (const { service, specVersion, holding } of view.sharesOfNode(node.id)) {
+    const hasIt = without?.service === service && without.specVersion === specVersion && holdsResources(without)
+    const [spec, count] = [view.spec(service, specVersion), hasIt ? holding - 1 : holding]
+    if (spec !== undefined && count > 0) yield [spec.task, count]
+  }
 }

@@ -32,6 +32,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.nodes.get': everybody,
   'control.services.list': everybody,
   'control.services.get': everybody,
+  'control.rollouts.versions': everybody,
   'control.networks.list': everybody,
   'control.networks.get': everybody,
   'control.tasks.list': everybody,
@@ -70,6 +71,9 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.services.scale': operators,
   'control.services.restart': operators,
   'control.services.remove': operators,
+  'control.rollouts.rollback': operators,
+  'control.rollouts.steer': operators,
+  'control.rollouts.plan': operators,
   // A worker only learns the endpoints of networks that its own tasks are on.
   'control.services.endpoints': operators,
   // A worker cannot request secrets or configs. It receives those its tasks need with the assignments.

@@ -147,8 +147,8 @@ export function updateNode(draft: Draft, op: OpOf<'node.update'>): void {
   }
   // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
   const version = op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
-  const record: Node = { ...was, ...desired, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
-  writeWithinBound(draft, record)
+  const { drain, ...rest } = { ...was, ...desired, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
+  writeWithinBound(draft, { ...rest, ...(drain !== undefined && rest.availability === 'drain' && { drain }) })
 }
 
 /** Ordered from least to most restrictive. */

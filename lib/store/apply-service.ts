@@ -5,8 +5,10 @@ import type { Op } from '../model/command.js'
 import { remembered } from '../model/ensure.js'
 import type { PayloadKind } from '../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../model/resolve-service.js'
+import type { RollbackCause } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../model/service.js'
 import { rank } from '../model/task.js'
+import { withRollout } from './apply-rollout.js'
 import type { Draft } from './draft.js'
 import { claimPorts } from './published-ports.js'
 import { unpackSpec } from './row-codec.js'
@@ -47,7 +49,8 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
 }
 
 /** The leader has validated the spec (see `decide`). This function checks only what depends on the tables. */
-export function writeService(draft: Draft, { id, spec, resolved: packed, was: version, isNewSpec }: OpOf<'service.write'>): void {
+export function writeService(draft: Draft, op: OpOf<'service.write'>): void {
+  const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
   const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
   refuseMissing(draft, resolved)
   if (version === undefined) {
@@ -56,7 +59,7 @@ export function writeService(draft: Draft, { id, spec, resolved: packed, was: ve
   }
   const was = serviceOf(draft, id)
   if (version !== was.version) throw changedSince(was, version)
-  replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion)
+  replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback)
 }
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
@@ -72,23 +75,30 @@ function refuseMissing({ tables }: Draft, { task: { secrets, configs, networks }
 }
 
 /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
-export function updateService(draft: Draft, { id, spec: given, ifVersion }: OpOf<'service.update'>): void {
+export function updateService(draft: Draft, { id, spec: given, ifVersion, rollback }: OpOf<'service.update'>): void {
   const was = serviceOf(draft, id)
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
   const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
-  if (isDeepStrictEqual(spec, was.spec)) return
+  if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
   const old = draft.tables.spec(id, was.specVersion)
-  const specVersion = old !== undefined && makesSameTasks(old, resolved) ? was.specVersion : was.specVersion + 1
-  replaceSpec(draft, was, spec, resolved, specVersion)
+  const isSame = rollback === undefined && old !== undefined && makesSameTasks(old, resolved)
+  replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
 }
 
-function replaceSpec(draft: Draft, was: Service, spec: ServiceSpec, resolved: ResolvedServiceSpec, specVersion: number): void {
+function replaceSpec(
+  draft: Draft,
+  was: Service,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+  specVersion: number,
+  rollback: RollbackCause | undefined,
+): void {
   const { id } = was
   const record: Service = { ...was, spec, previous: was.spec, specVersion, updatedAtMs: draft.atMs, version: draft.version }
-  draft.write({ kind: 'service', key: id, record })
+  draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
-  forgetSpecIfUnused(draft, id, was.specVersion)
+  forgetSpecsOf(draft, was)
 }
 
 /** The same spec under a new version: attempts count per version, and tasks below `restartedVersion` are replaced. */
@@ -98,9 +108,9 @@ export function restartService(draft: Draft, { id, tasks }: OpOf<'service.restar
   const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
   const record: Service = { ...was, specVersion, restartedVersion, updatedAtMs: draft.atMs, version: draft.version }
   const resolved = draft.tables.spec(id, was.specVersion)
-  draft.write({ kind: 'service', key: id, record })
+  draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
-  forgetSpecIfUnused(draft, id, was.specVersion)
+  forgetSpecsOf(draft, was)
 }
 
 /** The service keeps its version, because its spec does not change. */
@@ -110,20 +120,30 @@ export function noteEnsured(draft: Draft, { name, ensured }: OpOf<'service.ensur
 }
 
 export function removeService(draft: Draft, { id }: OpOf<'service.remove'>): void {
-  const { specVersion } = serviceOf(draft, id)
-  draft.write({ kind: 'service', key: id, record: undefined })
+  retireService(draft, { id })
   for (const task of [...draft.tables.tasksOfService(id)]) {
     if (rank(task.desired) >= rank('remove')) continue
     draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
   }
-  forgetSpecIfUnused(draft, id, specVersion)
+}
+
+export function retireService(draft: Draft, { id }: { readonly id: string }): void {
+  const was = serviceOf(draft, id)
+  draft.write({ kind: 'service', key: id, record: undefined })
+  forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)
 }
 
-/** A spec version is kept while it is the service's current version or a task refers to it. */
+/** Deletes the specs that only this outdated record referred to. */
+function forgetSpecsOf(draft: Draft, was: Service): void {
+  for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
+}
+
+/** A spec version is kept while it is the service's current version, a rollback may restore it, or a task refers to it. */
 export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: number): void {
   const { tables } = draft
   if (tables.service(service)?.specVersion === specVersion || tables.taskCountOfSpec(service, specVersion) > 0) return
+  if (tables.service(service)?.kept?.some((kept) => kept.specVersion === specVersion)) return
   if (tables.spec(service, specVersion) === undefined) return
   draft.write({ kind: 'spec', key: specKey(service, specVersion), record: undefined })
 }

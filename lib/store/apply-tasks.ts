@@ -3,6 +3,7 @@
 import { SkeinError } from '../base/errors.js'
 import type { Op, TaskObservation } from '../model/command.js'
 import { changesHealth } from '../model/health.js'
+import { levelOf } from '../model/level.js'
 import { replicasMax } from '../model/resolve-service.js'
 import { canAdvance, isTerminal, rank, type Task, waitingMessage } from '../model/task.js'
 import { forgetSlotsIfUnused, forgetSpecIfUnused } from './apply-service.js'
@@ -83,8 +84,15 @@ export function desireTasks(draft: Draft, { tasks, desired }: OpOf<'tasks.desire
   for (const handle of tasks) {
     const task = draft.tables.task(handle)
     if (task === undefined || rank(desired) <= rank(task.desired)) continue
-    draft.write({ kind: 'task', key: handle, record: { ...task, desired, version: draft.version } })
+    const stop = desired === 'shutdown' && isBeingRelieved(draft, task) ? { stopAtMs: draft.atMs } : undefined
+    draft.write({ kind: 'task', key: handle, record: { ...task, desired, version: draft.version, ...stop } })
   }
+}
+
+/** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
+function isBeingRelieved({ tables }: Draft, task: Task): boolean {
+  if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
+  return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
 }
 
 export function observeTasks(draft: Draft, { updates }: OpOf<'tasks.observe'>): void {

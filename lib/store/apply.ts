@@ -2,7 +2,6 @@
  * (tables, command) → outcome and changes. Pure and deterministic: replicas that apply the same commands stay equal byte for byte.
  * Source: Docker Swarm's task model.
  */
-
 import { SkeinError } from '../base/errors.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
@@ -24,8 +23,17 @@ import {
 import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
 import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
+import { beginDrain, recordDrained, steerRollout, stepRollout } from './apply-rollout.js'
 import { endRun, startRun } from './apply-run.js'
-import { createService, noteEnsured, removeService, restartService, updateService, writeService } from './apply-service.js'
+import {
+  createService,
+  noteEnsured,
+  removeService,
+  restartService,
+  retireService,
+  updateService,
+  writeService,
+} from './apply-service.js'
 import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
 import { adoptVolume, forgetVolume } from './apply-volume.js'
 import type { Change } from './changes.js'
@@ -58,6 +66,11 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'service.preDeployed': markPreDeployed,
   'job.start': startJob,
   'service.remove': removeService,
+  'service.retire': retireService,
+  'rollout.step': stepRollout,
+  'rollout.steer': steerRollout,
+  'node.drain': beginDrain,
+  'node.drained': recordDrained,
   'tasks.create': createTasks,
   'tasks.assign': assignTasks,
   'tasks.desire': desireTasks,

@@ -2,6 +2,8 @@
  * Counts over the tasks, updated with every write. Planners read these counts and the few unsteady slots instead of all tasks.
  * The order of the maps and sets depends on a replica's history, so a plan must not depend on that order. Pure.
  */
+
+import { isFailing } from '../model/health.js'
 import { isTerminal, type Task } from '../model/task.js'
 
 /** Slot numbers. Iteration is ascending, and skips the slots that are deleted meanwhile. */
@@ -30,7 +32,7 @@ export interface Cohort {
   readonly steadySince: ReadonlyMap<number, number>
 }
 
-/** A slot is steady if one task runs as desired, and all its other tasks have ended and were replaced. */
+/** A slot is steady if one task runs as desired and passes its probes, and all its other tasks have ended and were replaced. */
 export interface Census {
   readonly steadyCount: number
   /** Slots that have tasks and are not steady. */
@@ -173,7 +175,7 @@ export function steadyTaskOf(tasks: readonly Task[]): Task | undefined {
     if (running !== undefined || task.desired !== 'running' || task.observed !== 'running') return undefined
     running = task
   }
-  return running?.node === undefined ? undefined : running
+  return running?.node === undefined || isFailing(running) ? undefined : running
 }
 
 /** All shares of a service. */

@@ -6,6 +6,7 @@ import type { Op, StoreCommand } from '../model/command.js'
 import { eventKinds } from '../model/event.js'
 import type { ClusterKey, Keyring } from '../model/keyring.js'
 import { nodeStates } from '../model/node.js'
+import { rolloutPhases } from '../model/rollout.js'
 import type { ServiceSpec } from '../model/service.js'
 import { taskStates } from '../model/task.js'
 import { decode, encode } from '../wire/codec.js'
@@ -88,6 +89,20 @@ const access = object({
   keyring: maybeKeyring,
 })
 
+const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
+
+const rolloutStep = object({
+  specVersion: natural,
+  phase: oneOf(...rolloutPhases),
+  done: natural,
+  total: natural,
+  failed: array(natural),
+  deadlineAtMs: optional(number),
+  stuckSinceMs: optional(number),
+  reason: string,
+  failedTask: optional(string),
+})
+
 const opReader = tagged('op', {
   ...leaseOpReaders,
   'cluster.found': object({ id: string, access, settings }),
@@ -129,12 +144,24 @@ const opReader = tagged('op', {
   'node.remove': object({ id: string }),
   'nodes.forget': object({ nodes: array(string) }),
   'service.create': object({ id: string, spec }),
-  'service.update': object({ id: string, spec, ifVersion: optional(natural) }),
+  'service.update': object({ id: string, spec, ifVersion: optional(natural), rollback }),
   'service.restart': object({ id: string, tasks: oneOf('failed', 'all') }),
-  'service.write': object({ id: string, spec: decidedSpec, resolved: anything, was: optional(natural), isNewSpec: boolean }),
+  'service.write': object({
+    id: string,
+    spec: decidedSpec,
+    resolved: anything,
+    was: optional(natural),
+    isNewSpec: boolean,
+    rollback,
+  }),
   'service.remove': object({ id: string }),
   'job.start': object({ id: string, specVersion: natural, wallMs: number }),
   'service.preDeployed': object({ id: string, specVersion: natural }),
+  'service.retire': object({ id: string }),
+  'rollout.step': object({ id: string, step: rolloutStep }),
+  'rollout.steer': object({ id: string, action: oneOf('pause', 'resume', 'dismiss') }),
+  'node.drain': object({ id: string, timeoutMs: natural, isHolding: boolean }),
+  'node.drained': object({ id: string, untilMs: number, stopped: array(string), isExpired: boolean }),
   'tasks.create': object({
     service: string,
     specVersion: natural,

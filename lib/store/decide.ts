@@ -31,12 +31,14 @@ function decideCreate(view: View, { id, spec: given }: OpOf<'service.create'>): 
 }
 
 function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
-  const { id, spec: given, ifVersion } = op
+  const { id, spec: given, ifVersion, rollback } = op
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
   const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+  if (rollback !== undefined)
+    return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
   if (isDeepStrictEqual(spec, was.spec)) return []
   // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
   const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)

@@ -39,14 +39,22 @@ type RequiredKey<T> = { [Key in keyof T]-?: object extends Pick<T, Key> ? never 
 /**
  * Packs the required fields of `T` like `fields`. Any optional fields follow as one map, which was validated before it was
  * stored. A record without optional fields has the same bytes as in earlier releases.
+ * @param shape May also list optional fields that earlier releases wrote by position.
+ * @param always See `fields`.
  */
-export function openFields<T extends object>(shape: { readonly [Key in RequiredKey<T>]: Form<T[Key]> }): Form<T> {
-  const fixed = fields(shape as never) as Form<T>
+export function openFields<T extends object>(
+  shape: { readonly [Key in RequiredKey<T>]: Form<T[Key]> } & { readonly [Key in keyof T]?: Form<T[Key]> },
+  always?: number,
+): Form<T> {
+  const fixed = fields(shape as never, always) as Form<T>
   const fixedCount = Object.keys(shape).length
   return {
     pack: (value) => {
       const packed = fixed.pack(value) as unknown[]
+      // Tasks are numerous, and most have no further field.
+      if (Object.keys(value).every((key) => key in shape)) return packed
       const named = Object.entries(value).filter(([key, field]) => !Object.hasOwn(shape, key) && field !== undefined)
+      while (named.length > 0 && packed.length < fixedCount) packed.push(null)
       return named.length === 0 ? packed : [...packed, Object.fromEntries(named.sort(([a], [b]) => (a < b ? -1 : 1)))]
     },
     unpack: (value, path) => {

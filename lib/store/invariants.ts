@@ -1,5 +1,6 @@
 /** What must hold in the tables after every command; checked after a restore and by the tests. */
 import { setImmediate } from 'node:timers/promises'
+import { levelOf } from '../model/level.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Tables } from './tables.js'
 
@@ -38,6 +39,9 @@ function* findings(tables: Tables): Generator<string | undefined> {
   for (const service of tables.services()) {
     if (tables.serviceByName(service.spec.name) !== service) yield `service ${service.id}: its name does not lead to it`
     if (tables.spec(service.id, service.specVersion) === undefined) yield `service ${service.id}: its spec is gone`
+    for (const { specVersion } of service.kept ?? [])
+      if (tables.spec(service.id, specVersion)?.source === undefined)
+        yield `service ${service.id}: version ${specVersion} is gone`
   }
   for (const secret of tables.secrets())
     if (tables.secretByName(secret.name) !== secret) yield `secret ${secret.id}: its name does not lead to it`
@@ -81,7 +85,9 @@ function* taskFindings(tables: Tables, task: Task): Generator<string> {
   if (task.handle >= tables.counters.nextHandle) yield `task ${id}: its handle ${task.handle} is still to be given`
   if (tables.spec(task.service, task.specVersion) === undefined) yield `task ${id}: its spec is gone`
   if (task.generation > tables.lastGeneration(task.service, task.slot)) yield `task ${id}: its generation was never counted`
-  if (tables.service(task.service) === undefined && task.desired !== 'remove') yield `task ${id}: outlives its service`
+  // From level 3 on, `service.retire` leaves the tasks to later commands.
+  if (tables.service(task.service) === undefined && task.desired !== 'remove' && levelOf(tables.cluster) < 3)
+    yield `task ${id}: outlives its service`
   if (task.node === undefined && rank(task.observed) >= rank('assigned') && !isTerminal(task.observed))
     yield `task ${id}: runs nowhere`
   if (task.node !== undefined && rank(task.observed) < rank('assigned')) yield `task ${id}: waits, but has a node`

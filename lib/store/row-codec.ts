@@ -90,7 +90,7 @@ const clusterForm = fields<Cluster>({
   level: maybe(count),
 })
 
-const nodeForm = fields<Node>({
+const nodeForm = openFields<Node>({
   id: text,
   name: text,
   role: plain(oneOf('manager', 'worker')),
@@ -120,7 +120,7 @@ const nodeForm = fields<Node>({
   isOwnAvailability: maybe(plain(boolean)),
 })
 
-const serviceForm = fields<Service>(
+const serviceForm = openFields<Service>(
   {
     id: text,
     spec: userSpec,
@@ -183,7 +183,7 @@ export function unpackSpec(packed: unknown, { labels = {}, task }: ServiceSpec):
   return { ...resolved, labels, task: { ...resolved.task, env: task.env ?? {}, options: task.options } }
 }
 
-const taskForm = fields<Task>(
+const taskForm = openFields<Task>(
   {
     handle: count,
     service: text,

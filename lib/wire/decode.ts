@@ -120,7 +120,7 @@ export function tagged<Key extends string, Variants extends Readonly<Record<stri
     const name = tag(plainObject(value, path)[key], `${path}.${key}`)
     const variant = variants[name] as Reader<object>
     // A spread with a further key would give every result a hidden class of its own on Node 20, which slows down all readers.
-    const result: Record<string, unknown> = Object.assign({}, variant(value, path))
+    const result = Object.assign({}, variant(value, path)) as Record<string, unknown>
     result[key] = name
     return result as never
   }

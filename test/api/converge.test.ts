@@ -8,9 +8,10 @@ t.test('converge closes its watch, even with a change in flight', async (t) => {
   const caller = {
     call: async (verb: string) =>
       verb === 'services.get'
-        ? { id: 's', name: 'web', desired: 1, specVersion: 1 }
+        ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 }
         : { items: [{ name: 'web.1', slot: 1, why: '', exhausted: true, specVersion: 1 }] },
-    async *stream() {
+    async *stream(verb: string) {
+      if (verb === 'logs') return
       try {
         for (;;) yield { type: 'mark' }
       } finally {
@@ -27,7 +28,7 @@ t.test('a replica on a down node does not count as running', async (t) => {
   for (const away of [false, true]) {
     const caller = {
       call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', desired: 1, specVersion: 1 } : { items: [{ ...task, away }] },
+        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items: [{ ...task, away }] },
       async *stream() {},
     } as unknown as ControlCaller
     const steps = converge(caller, new ManualClock(), 'web', {})
@@ -50,7 +51,7 @@ t.test('a stale answer does not count as convergence', async (t) => {
   for (const stale of [false, true]) {
     const caller = {
       call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', desired: 1, specVersion: 1 } : { items: [task], stale },
+        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items: [task], stale },
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
@@ -87,7 +88,8 @@ t.test('a crash-looping service reports its last failure and where to find the l
     { ...task, id: 's.1.3', generation: 3, observed: 'ready', why: 'prepared', updatedAt: new Date(3_000) },
   ]
   const caller = {
-    call: async (verb: string) => (verb === 'services.get' ? { id: 's', name: 'web', desired: 2, specVersion: 2 } : { items }),
+    call: async (verb: string) =>
+      verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 2, specVersion: 2 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const clock = new ManualClock()
@@ -117,7 +119,8 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
   const lastLine = async (more: object): Promise<unknown> => {
     const items = [{ ...task, updatedAt: new Date(0), ...more }]
     const caller = {
-      call: async (verb: string) => (verb === 'services.get' ? { id: 's', name: 'web', desired: 1, specVersion: 1 } : { items }),
+      call: async (verb: string) =>
+        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items },
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
@@ -140,7 +143,8 @@ t.test('a task that came back with its node counts, though its replacement has e
     { ...task, generation: 2, observed: 'shutdown', desired: 'shutdown' },
   ]
   const caller = {
-    call: async (verb: string) => (verb === 'services.get' ? { id: 's', name: 'web', desired: 1, specVersion: 1 } : { items }),
+    call: async (verb: string) =>
+      verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const steps = converge(caller, new ManualClock(), 'web', { monitorMs: 0 })

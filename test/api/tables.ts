@@ -75,8 +75,8 @@ export class FakeTables implements ControlCaller {
     return { items: fitting, version: 1, stale: false, ...(this.knowsPages && { atMs: this.clock.wallMs() }) }
   }) as unknown as ControlCaller['call']
 
-  readonly stream = ((_verb: string, _params: unknown, signal: AbortSignal) =>
-    this.#watch(signal)) as unknown as ControlCaller['stream']
+  readonly stream = ((verb: string, _params: unknown, signal: AbortSignal) =>
+    verb === 'logs' ? [] : this.#watch(signal)) as unknown as ControlCaller['stream']
 
   async *#watch(signal: AbortSignal): AsyncGenerator<Change> {
     this.watches++

@@ -192,6 +192,13 @@ export function fakeCluster(state: FakeState): Cluster {
     },
     services: {
       ensure: needsPeers,
+      rollback: needsPeers,
+      pauseRollout: needsPeers,
+      resumeRollout: needsPeers,
+      plan: needsPeers,
+      planAll: needsPeers,
+      apply: needsPeers,
+      versions: async () => [],
       async create(spec) {
         heard('services.create', spec)
         return put(fakeService(spec.name, { spec, desired: spec.mode?.replicas ?? 1, running: 0 }))

@@ -45,9 +45,9 @@ export class BenchCluster {
   readonly #reaping: Planner = (view, nowMs) => planReaping(view, nowMs, this.silence)
   #index = 0
 
-  constructor({ taskHistory = defaultClusterSettings.taskHistory } = {}) {
+  constructor({ taskHistory = defaultClusterSettings.taskHistory, level = 2 } = {}) {
     const settings = { ...defaultClusterSettings, taskHistory }
-    this.apply({ op: 'cluster.found', id: 'cluster00000', access: someAccess, settings }, { op: 'cluster.level', level: 2 })
+    this.apply({ op: 'cluster.found', id: 'cluster00000', access: someAccess, settings }, { op: 'cluster.level', level })
   }
 
   /** The leader's time. Assigning a later time lets the difference pass. */

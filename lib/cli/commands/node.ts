@@ -5,7 +5,7 @@ import { driverTroubles } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { gathered } from '../flags.js'
+import { duration, gathered } from '../flags.js'
 import { type Column, labelTexts, memory } from '../print.js'
 import { followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
@@ -19,6 +19,7 @@ export function addNodeCommands(program: Command, act: Act): void {
   add('inspect <node>', 'everything about one node, as JSON').action(act(inspect))
   add('drain <node>', 'move its tasks elsewhere, give it no new ones, and wait until its processes have ended')
     .option('--detach', 'do not wait')
+    .option('--hold <duration>', 'let tasks that no other node can take run this long, as 60s; then all are stopped', duration)
     .action(act(drain))
   add('pause <node>', 'give it no new tasks; those that run stay').action(act(setAvailability('pause')))
   add('activate <node>', 'give it tasks again').action(act(setAvailability('activate')))
@@ -69,12 +70,18 @@ async function inspect(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function drain(session: Session, ref: string, { detach = false }: WaitOptions): Promise<ExitCode> {
+async function drain(
+  session: Session,
+  ref: string,
+  { detach = false, hold }: WaitOptions & { readonly hold?: number },
+): Promise<ExitCode> {
   const { nodes } = await session.cluster()
-  let node = await nodes.drain(ref, session.call)
+  let node = await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }) })
   if (!detach) {
     throwFirstFailure(session, await followAll(session, [{ name: node.name, goal: { type: 'drained', node: node.id } }]))
     node = await nodes.get(node.id, session.call)
+    for (const task of node.drain?.stopped ?? [])
+      session.output.say(`${task} was stopped without a replacement: see skein task why ${task}`)
   }
   return printAvailability(session, node)
 }

@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import type { ServiceSpec } from '../../model/service.js'
-import type { ExitCode } from '../exit-codes.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { planLines, planValue } from '../plan-text.js'
 import { changeSpec, missingNames } from '../service-spec/change.js'
 import { type Difference, differences } from '../service-spec/differences.js'
 import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
@@ -43,6 +44,8 @@ export class UpdateCommand extends Command {
 export interface UpdateFlags extends SpecFlags {
   readonly args?: readonly string[]
   readonly force?: boolean
+  readonly plan?: boolean
+  readonly ifVersion?: number
 }
 
 /** @param words The service and, where there is one, its new command; with `--name` the new command alone. */
@@ -119,13 +122,17 @@ interface Edit {
 async function write(session: Session, ref: string, options: UpdateFlags, { change, remarks }: Edit): Promise<ExitCode> {
   const { output } = session
   const { services } = await session.cluster()
+  if (options.plan) return printPlan(session, ref, options, change)
   let before: ServiceSpec | undefined
   // A write conflict calls this function again. The result of the last call is stored.
   const remember = (spec: ServiceSpec): ServiceSpec => {
     before = spec
     return change(spec)
   }
-  let service = await services.update(ref, remember, session.call)
+  let service =
+    options.ifVersion === undefined
+      ? await services.update(ref, remember, session.call)
+      : await services.replace(ref, remember((await services.get(ref, session.call)).spec), options.ifVersion, session.call)
   if (before !== undefined && !output.options.quiet) {
     const found = differences(before, service.spec)
     const texts = found.length === 0 ? [`${service.name}: no setting changes`] : found.map(({ text }) => text)
@@ -135,6 +142,17 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))
     service = await services.restart(service.id, session.call)
   return waitFor(session, [service], options)
+}
+
+async function printPlan(session: Session, ref: string, { force }: UpdateFlags, change: Edit['change']): Promise<ExitCode> {
+  if (force) throw invalid('--plan shows the effect of changed settings; leave out --force, which replaces all tasks')
+  const { services } = await session.cluster()
+  // The flags were applied to this version, even if the service is written before the plan is made.
+  const { spec, version } = await services.get(ref, session.call)
+  const plan = { ...(await services.plan(change(spec), session.call)), version }
+  const last = `nothing was changed; to update only from this state, replace --plan with --if-version ${version}`
+  session.output.value(planValue(plan), [...planLines(plan), last].join('\n'), String(version))
+  return exitCodes.done
 }
 
 function invalid(words: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

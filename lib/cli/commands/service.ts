@@ -5,6 +5,7 @@ import { formatHostPort } from '../../base/host-port.js'
 import { parseTaskId } from '../../model/task.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { count, planVersion } from '../flags.js'
 import type { Column } from '../print.js'
 import { type Awaited, followAll, throwFirstFailure } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
@@ -12,6 +13,7 @@ import type { Surroundings } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
+import { rollBack } from './rollout.js'
 import { createService, runImage } from './service-create.js'
 import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
@@ -35,7 +37,10 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   )
   service.addCommand(update.copyInheritedSettings(service))
   update.argument('[service...]', 'the service; a new command follows after --').usage('[flags] <service> [-- <command...>]')
-  addChangeOptions(update, surroundings).option('--force', 'replace all tasks, also where nothing changes')
+  addChangeOptions(update, surroundings)
+    .option('--force', 'replace all tasks, also where nothing changes')
+    .option('--plan', 'show what would happen, and change nothing')
+    .option('--if-version <version>', 'refuse if the service has changed since this plan', planVersion)
   addSharedOptions(update.option('--detach', 'do not wait until it runs'))
     .addHelpText('after', replaceHelp)
     .action(act(updateService))
@@ -50,6 +55,10 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   add('restart <service...>', 'replace all tasks one by one, start what had given up, and wait')
     .option('--detach', 'do not wait')
     .action(act(restart))
+  add('rollback <service>', 'return to an earlier version, and wait')
+    .option('--to <version>', 'a version from skein rollout history (default: the last that did not fail)', count)
+    .option('-d, --detach', 'do not wait')
+    .action(act(rollBack))
   add('rm <service...>', 'remove services, and wait until their processes have ended')
     .option('--detach', 'do not wait')
     .action(act(remove))

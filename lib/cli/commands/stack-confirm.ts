@@ -23,8 +23,9 @@ export async function confirm(
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
 }
 
-function changeLines(prepared: PreparedDeploy): readonly string[] {
-  const { stack, networks, services } = prepared
+/** The images, networks, secrets and configs that a deploy adds or changes. */
+export function definitionLines(prepared: PreparedDeploy): readonly string[] {
+  const { stack, networks } = prepared
   return [
     ...stack.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
     ...networks.map(({ name }) => `+ network ${name}`),
@@ -32,6 +33,13 @@ function changeLines(prepared: PreparedDeploy): readonly string[] {
       ...prepared[`${kind}s`].create.map(({ name }) => `+ ${kind} ${name}`),
       ...prepared[`${kind}s`].relabel.map(({ current }) => `~ ${kind} ${current.name}: labels`),
     ]),
+  ]
+}
+
+function changeLines(prepared: PreparedDeploy): readonly string[] {
+  const { services } = prepared
+  return [
+    ...definitionLines(prepared),
     ...services.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
     ...services.update.flatMap(({ current, spec }) => [
       `~ ${spec.name}`,

@@ -9,6 +9,7 @@ import { type FileFlags, readStackFiles } from './stack-files.js'
 import { withImagesBuilt } from './stack-images.js'
 import { sayUnreachableNames } from './stack-names.js'
 import { removeOutdated } from './stack-payloads.js'
+import { refuseChangedStack } from './stack-plan.js'
 import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
 import { waitForAll } from './stack-wait.js'
 
@@ -17,6 +18,8 @@ export interface DeployFlags extends FileFlags, PrepareFlags {
   /** Shows the changes first, and asks unless `yes` is set. */
   readonly isConfirming?: boolean
   readonly yes?: boolean
+  /** The version that `stack plan` has printed. */
+  readonly ifVersion?: number
 }
 
 /** The fields of the JSON answer, each with the line that is printed for a name in it. */
@@ -41,6 +44,7 @@ export async function deploy(session: Session, name: string | undefined, flags: 
   const given = await readStackFiles(session, name, flags)
   let prepared = await prepareDeploy(session, given, flags)
   await sayLocalPaths(session, given.services)
+  refuseChangedStack(prepared, flags.ifVersion)
   if (flags.isConfirming && !(await confirm(session, prepared, flags))) {
     session.output.say('nothing was changed')
     return exitCodes.failed
@@ -48,6 +52,7 @@ export async function deploy(session: Session, name: string | undefined, flags: 
   const { builds } = prepared.stack
   // Builds can take minutes, so the cluster is read again afterwards.
   if (builds.length > 0) prepared = await prepareDeploy(session, await withImagesBuilt(session, { ...given, builds }), flags)
+  refuseChangedStack(prepared, flags.ifVersion)
   const done = Object.fromEntries(Object.keys(steps).map((step) => [step, [] as string[]])) as Done
   const services = await carryOut(session, prepared, done)
   const lines: string[] = []
@@ -137,9 +142,10 @@ async function writeServices(
     )
     done[current ? 'updated' : 'created'].push(spec.name)
   }
-  // A deploy also retries unchanged services that ran out of restart attempts. Writing the same spec again triggers that.
-  for (const { id, name, spec, version, running, desired } of plan.unchanged) {
-    if (running < desired) await services.replace(id, spec, version, session.call)
+  // A deploy also retries unchanged services that have failed. Writing the same spec again triggers that.
+  for (const { id, name, spec, version, running, desired, rollout } of plan.unchanged) {
+    if (running < desired || rollout?.phase === 'paused' || rollout?.phase === 'rolled-back')
+      await services.replace(id, spec, version, session.call)
     done.unchanged.push(name)
   }
   for (const service of plan.remove.filter((each) => !isInTheWay(each))) await remove(service)

@@ -64,6 +64,11 @@ export async function removeOutdated(
   const needed = new Set(
     services.flatMap(({ spec, previous = spec }) => [spec, previous].flatMap((each) => namesUsed(each, kind))),
   )
+  for (const { id, rollout } of services) {
+    // A service without a rollout has no kept versions, and an older manager lacks the verb.
+    const versions = rollout === undefined ? [] : await cluster.services.versions(id, session.call)
+    for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
+  }
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
     try {

@@ -3,6 +3,7 @@ import type { Cluster, Config, List, Secret, Service, Task } from '../../api/typ
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { planVersion } from '../flags.js'
 import type { Column } from '../print.js'
 import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
@@ -25,6 +26,9 @@ export function addStackCommands(program: Command, act: Act): void {
   addFileOptions(add('config [stack]', 'print the merged stack file; with --format json, the specs'), 'found').action(
     act(printConfig),
   )
+  addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move, and change nothing'), 'found')
+    .option('--prune', 'as for deploy')
+    .action(act(plan))
   add('ls', 'list the stacks').action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
@@ -37,12 +41,17 @@ function addDeployOptions(command: Command): Command {
   return command
     .option('--prune', 'remove services of the stack that the files no longer name')
     .option('--no-build', 'use the images that exist instead of building')
+    .option('--if-version <version>', 'refuse if the stack has changed since this plan', planVersion)
     .option('-d, --detach', 'do not wait until they run')
 }
 
 /** Imports the deploy on first use, because it loads the YAML and validation libraries. */
 async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
   return await (await import('./stack-deploy.js')).deploy(session, name, flags)
+}
+
+async function plan(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
+  return await (await import('./stack-plan.js')).planStack(session, name, flags)
 }
 
 interface StackRow {

@@ -4,6 +4,7 @@ import type { ControlVerbs } from '../../api/control.js'
 import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Node as NodeRecord } from '../../model/node.js'
+import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
 import { resolveNode } from '../../store/index.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
@@ -36,9 +37,13 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
     'nodes.get': async ({ ref }) => shown(ref),
-    'nodes.availability': async ({ ref, availability }, head) => {
-      const { id } = resolveNode(view(), ref)
-      await submit([{ op: 'node.update', id, availability }], head)
+    'nodes.availability': async ({ ref, availability, holdMs }, head) => {
+      const node = resolveNode(view(), ref)
+      const { id } = node
+      const isDrain = availability === 'drain'
+      // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
+      if (isDrain && head.by === undefined) refuseDrainOverBudget(view(), node)
+      await submit([{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, head.by, holdMs) : [])], head)
       return shown(id)
     },
     'nodes.label': async ({ ref, labels }, head) => {

@@ -9,6 +9,7 @@ import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/t
 import { heldUpdate, isAway, isNodeAway, isSuspended } from '../../orchestrator/index.js'
 import type { KeyValue, View } from '../../store/view.js'
 import { presentMode } from './present-mode.js'
+import { presentRollout } from './present-rollout.js'
 
 /** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
 export interface LiveFacts {
@@ -37,6 +38,7 @@ export function presentService(view: View, service: ServiceRecord): Service {
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
     ...presentMode(view, service),
+    ...(service.rollout && presentRollout(service.rollout)),
     running,
   }
 }
@@ -58,7 +60,8 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     specVersion: task.specVersion,
     node: task.node,
     nodeName: task.node === undefined ? undefined : (view.node(task.node)?.name ?? task.node),
-    desired: task.desired,
+    // The tasks of a very large service are marked for removal only after the service is gone.
+    desired: view.service(task.service) === undefined ? 'remove' : task.desired,
     observed: task.observed,
     why: (task.observed === 'pending' ? facts.pendingWhy(task) : heldUpdate(view, task)) ?? task.message,
     exitCode: task.exitCode,
@@ -92,12 +95,11 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
   let cpuNanos = 0
   let memoryBytes = 0
   let tasks = 0
-  for (const task of view.tasksOfNode(node.id)) {
-    if (isTerminal(task.observed) || rank(task.desired) > rank('running')) continue
-    const reserve = view.spec(task.service, task.specVersion)?.task.reserve
-    cpuNanos += reserve?.cpuNanos ?? 0
-    memoryBytes += reserve?.memoryBytes ?? 0
-    tasks++
+  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node.id)) {
+    const reserve = view.spec(service, specVersion)?.task.reserve
+    cpuNanos += (reserve?.cpuNanos ?? 0) * meantToRun
+    memoryBytes += (reserve?.memoryBytes ?? 0) * meantToRun
+    tasks += meantToRun
   }
   return {
     id: node.id,
@@ -108,6 +110,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     role: node.role,
     becoming: node.becoming,
     availability: node.availability,
+    ...(node.drain && { drain: { until: new Date(node.drain.untilMs), stopped: node.drain.stopped } }),
     state: node.state,
     why: (node.state === 'ready' && driverTroubles(node)) || node.message,
     leader: facts.leader === node.id,

@@ -5,12 +5,14 @@ import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Endpoint, List, Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
+import { levelOf } from '../../model/level.js'
 import { scaledMode } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
-import { newTry, preDeployJobOf } from '../../orchestrator/index.js'
+import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget } from '../../orchestrator/index.js'
 import { resolveService, transact } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
+import type { View } from '../../store/view.js'
 import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
@@ -50,8 +52,9 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       checkName(record, given)
       const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), head)
       await pauseIfLarge(spec)
+      refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([update, ...newTry(view(), record.id), ...adopted], head)
+      await submit([update, ...newDeploy(view(), record.id), ...adopted], head)
       return shown(record.id)
     },
     'services.restart': async ({ ref }, head) => {
@@ -70,7 +73,7 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
         // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
         const job = preDeployJobOf(view(), service)
         return submit(
-          (job ? [service, job] : [service]).map(({ id }) => ({ op: 'service.remove', id })),
+          (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id)),
           head,
         )
       }),
@@ -80,6 +83,17 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
         (view().serviceByName(ref) ?? view().service(ref)) === undefined ? endpoints(ref).filter((each) => each.announced) : []
       return list(announced.length > 0 ? announced : endpoints(resolveService(view(), ref).id).filter((each) => !each.announced))
     },
+  }
+}
+
+/** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
+const slotsPerRemoval = 2_000
+
+function removalOf(view: View, id: string): Op {
+  const { steadyCount, unsteady } = view.census(id)
+  return {
+    op: steadyCount + unsteady.size > slotsPerRemoval && levelOf(view.cluster) >= 3 ? 'service.retire' : 'service.remove',
+    id,
   }
 }
 

@@ -200,7 +200,6 @@ function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
   const placement = record.observed === 'pending' ? world.placement(record) : undefined
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
-  // Only `tasks.why` calls `waitsFor`, because it scans all tasks of the service.
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
   const unmentioned = homesOfTask(view, record).filter(({ volume }) => !reason.includes(`volume ${volume}`))
   const volumes = unmentioned.map(({ volume, nodeName }) => `; its volume ${volume} is on ${nodeName}`).join('')

@@ -11,6 +11,7 @@ import { leaseVerbs } from './lease-verbs.js'
 import { networkVerbs } from './network-verbs.js'
 import { nodeVerbs } from './node-verbs.js'
 import { payloadVerbs } from './payload-verbs.js'
+import { rolloutVerbs } from './rollout-verbs.js'
 import { serviceVerbs } from './service-verbs.js'
 import { taskVerbs } from './task-verbs.js'
 import { topicVerbs } from './topic-verbs.js'
@@ -47,6 +48,7 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     ...topicVerbs(world),
     ...eventVerbs(view),
     ...leaseVerbs(world, { submit }),
+    ...rolloutVerbs(world, { submit, once }),
     ...taskVerbs(view, world),
     ...payloadVerbs({
       open: (secret) => world.openSecret(secret),

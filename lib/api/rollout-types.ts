@@ -1,0 +1,71 @@
+/** The public types of rollouts, rollbacks, plans and drains. */
+import type { RolloutPhase } from '../model/rollout.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { ServicePlan } from '../model/service-plan.js'
+import type { Call, Service, WaitingCall } from './types.js'
+
+/** The latest change of a service to another version. */
+export interface Rollout {
+  readonly specVersion: number
+  readonly phase: RolloutPhase
+  /** Slots that have run the version for `monitorMs`. */
+  readonly done: number
+  /** Slots in which the version has failed. */
+  readonly failed: number
+  readonly total: number
+  readonly startedAt: Date
+  readonly endedAt?: Date
+  /** The rollout fails at this time unless it makes progress. */
+  readonly deadline?: Date
+  /** What the rollout waits for, why it is paused, or why it rolls back. */
+  readonly reason: string
+  /** The id of the task that paused the rollout or caused its rollback. */
+  readonly failedTask?: string
+  /** Set for a rollback: the abandoned and the restored spec version. */
+  readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
+  /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
+  readonly isDismissed?: boolean
+}
+
+/** The current version of a service, or an earlier version that a rollback can restore. */
+export interface ServiceVersion {
+  readonly specVersion: number
+  readonly isCurrent: boolean
+  /** Absent for the current version. `unproven`: the version was replaced before it had reached all slots. */
+  readonly verdict?: 'good' | 'failed' | 'unproven'
+  readonly replacedAt?: Date
+  readonly image?: string
+  readonly command: readonly string[]
+  /** Names of the secrets that the version needs. */
+  readonly secrets: readonly string[]
+  readonly configs: readonly string[]
+}
+
+export interface DrainCall extends WaitingCall {
+  /**
+   * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
+   * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
+   */
+  readonly timeoutMs?: number
+}
+
+export interface ServiceRollouts {
+  /**
+   * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the latest
+   * version that differs from the current spec and did not fail.
+   * @throws ERR_SKEIN_PRECONDITION without an earlier version, ERR_SKEIN_INVALID_OPTION if `to` is not kept
+   */
+  rollback(ref: string, o?: WaitingCall & { readonly to?: number }): Promise<Service>
+  /** The current version and the kept versions, newest first. */
+  versions(ref: string, o?: Call): Promise<readonly ServiceVersion[]>
+  /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  pauseRollout(ref: string, o?: Call): Promise<Service>
+  /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
+  plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
+  /** Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed. */
+  planAll(specs: readonly ServiceSpec[], o?: Call): Promise<readonly ServicePlan[]>
+  /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
+  apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
+}

@@ -1,0 +1,84 @@
+/** `skein rollout …` and `skein service rollback`. */
+import type { Command } from 'commander'
+import type { ServiceVersion } from '../../api/rollout-types.js'
+import type { Service } from '../../api/types.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { age, type Column, commandText, printable } from '../print.js'
+import { awaitedService, followAll, throwFirstFailure } from '../progress.js'
+import type { Session } from '../session.js'
+import { type WaitOptions, waitFor } from './service-wait.js'
+
+export function addRolloutCommands(program: Command, act: Act): void {
+  const rollout = program.command('rollout').description('the change of a service to another version')
+  const add = (usage: string, words: string): Command => addSharedOptions(rollout.command(usage).description(words))
+  add('status <service>', 'phase, slots done and failed, deadline and reason')
+    .option('--wait', 'wait until the rollout has ended, and exit as an update does')
+    .action(act(status))
+  add('history <service>', 'list the versions that a rollback can restore').action(act(history))
+  add('pause <service>', 'replace no further slot').action(act(pause))
+  add('resume <service>', 'continue a paused rollout, and wait').option('--detach', 'do not wait').action(act(resume))
+}
+
+export async function rollBack(
+  session: Session,
+  ref: string,
+  options: WaitOptions & { readonly to?: number },
+): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
+  if (!session.output.options.quiet) session.output.say(`${service.name} returns to version ${service.rollout?.rollback?.to}`)
+  return waitFor(session, [service], options)
+}
+
+async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
+  const service = await (await session.cluster()).services.get(ref, session.call)
+  if (!wait) return printStatus(session, service)
+  throwFirstFailure(session, await followAll(session, [awaitedService({ id: service.id, name: service.name })]))
+  return status(session, service.id, {})
+}
+
+async function pause(session: Session, ref: string): Promise<ExitCode> {
+  return printStatus(session, await (await session.cluster()).services.pauseRollout(ref, session.call))
+}
+
+async function resume(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  return waitFor(session, [await (await session.cluster()).services.resumeRollout(ref, session.call)], options)
+}
+
+function printStatus({ output, world }: Session, service: Service): ExitCode {
+  const { id, name, specVersion, running, desired, rollout, stale } = service
+  const value = { service: id, name, specVersion, running, desired, phase: 'none', ...rollout, ...(stale && { stale }) }
+  output.value(value, statusLines(service, world.clock.wallMs()).map(printable).join('\n'), value.phase)
+  return exitCodes.done
+}
+
+function statusLines({ name, specVersion, running, desired, rollout }: Service, nowMs: number): readonly string[] {
+  if (rollout === undefined) return [`${name}: no rollout so far; version ${specVersion}, ${running}/${desired} running`]
+  const { phase, done, failed, total, startedAt, deadline, reason, failedTask, rollback } = rollout
+  return [
+    `${name}: ${phase.replace('-', ' ')}`,
+    `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${rollback.from}` : ''}`,
+    `slots     ${done}/${total} done, ${failed} failed`,
+    `started   ${age(startedAt, nowMs)} ago`,
+    ...(deadline ? [`deadline  in ${age(new Date(nowMs), deadline.getTime())}`] : []),
+    ...(reason ? [`reason    ${reason}`] : []),
+    ...(failedTask ? [`logs      skein task logs ${failedTask}`] : []),
+  ]
+}
+
+async function history(session: Session, ref: string): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const { id, version, stale = false } = await services.get(ref, session.call)
+  const nowMs = session.world.clock.wallMs()
+  const columns: readonly Column<ServiceVersion>[] = [
+    { head: 'VERSION', text: ({ specVersion }) => String(specVersion) },
+    { head: 'STATE', text: ({ verdict }) => verdict ?? 'current' },
+    { head: 'REPLACED', text: ({ replacedAt }) => (replacedAt ? `${age(replacedAt, nowMs)} ago` : '-') },
+    { head: 'USES', text: ({ secrets, configs }) => [...secrets, ...configs].join(' ') || '-' },
+    { head: 'RUNS', text: ({ image = '', command }) => `${image} ${commandText(command)}`.trim() },
+  ]
+  const items = await services.versions(id, session.call)
+  session.output.list({ items, version, stale }, columns, ({ specVersion }) => String(specVersion))
+  return exitCodes.done
+}

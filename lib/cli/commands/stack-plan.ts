@@ -1,0 +1,47 @@
+/** `skein stack plan`: what a deploy would do. Changes nothing. */
+import { createHash } from 'node:crypto'
+import { SkeinError } from '../../base/errors.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { planLines, planValue } from '../plan-text.js'
+import type { Session } from '../session.js'
+import { definitionLines } from './stack-confirm.js'
+import { type FileFlags, readStackFiles } from './stack-files.js'
+import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
+
+export async function planStack(session: Session, name: string | undefined, flags: FileFlags & PrepareFlags): Promise<ExitCode> {
+  const prepared = await prepareDeploy(session, await readStackFiles(session, name, flags), flags)
+  const { stack, services } = prepared
+  const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
+  const built = stack.builds.map(({ service }) => service)
+  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (changed.get(spec.name) ?? [])))
+  const plans = await (await session.cluster()).services.planAll(specs, session.call)
+  const unchanged = services.unchanged.map((service) => service.name).filter((each) => !built.includes(each))
+  const [version, definitions] = [versionOf(prepared), definitionLines(prepared)]
+  const lines = [
+    ...definitions,
+    ...plans.flatMap(planLines),
+    ...built.map((each) => `${each}: its steps depend on the image that the deploy builds`),
+    ...unchanged.map((each) => `${each}: no change`),
+    ...services.remove.map((service) => `${service.name}: remove, and stop ${service.running} running`),
+    `nothing was changed; to deploy only from this state, add --if-version ${version}`,
+  ]
+  const removed = services.remove.map((service) => service.name)
+  const value = { stack: stack.name, version, definitions, services: plans.map(planValue), built, unchanged, removed }
+  session.output.value(value, lines.join('\n'), String(version))
+  return exitCodes.done
+}
+
+/** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */
+export function refuseChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
+  const version = versionOf(prepared)
+  if (expected === undefined || expected === version) return
+  const words = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: prepared.stack.name, version } })
+}
+
+/** A stack has no record, so its version is a digest of the versions of its services. */
+function versionOf({ services: { update, unchanged, remove } }: PreparedDeploy): number {
+  const versions = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, version }) => `${id} ${version}`)
+  return createHash('sha256').update(versions.sort().join()).digest().readUInt32BE()
+}

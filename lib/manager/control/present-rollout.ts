@@ -1,0 +1,54 @@
+/** Rollouts and kept versions as the public API shows them. Pure. */
+import type { Rollout, ServiceVersion } from '../../api/rollout-types.js'
+import type { Service } from '../../api/types.js'
+import type { Rollout as RolloutRecord } from '../../model/rollout.js'
+import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
+import type { View } from '../../store/view.js'
+
+export function presentRollout(record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
+  const { specVersion, phase, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
+  const reason = [rollback?.failure ?? '', record.reason].filter((text) => text !== '').join('; then ')
+  const rollout: Rollout = {
+    specVersion,
+    phase,
+    done,
+    failed: record.failed.length,
+    total,
+    startedAt: new Date(record.startedAtMs),
+    ...((phase === 'completed' || phase === 'rolled-back') && { endedAt: new Date(record.phaseAtMs) }),
+    ...(deadlineAtMs !== undefined && { deadline: new Date(deadlineAtMs) }),
+    reason,
+    ...(failedTask !== undefined && { failedTask }),
+    ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
+    ...(isDismissed && { isDismissed }),
+  }
+  return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
+}
+
+function swarmState({ phase, rollback }: RolloutRecord): string {
+  if (rollback === undefined) return phase
+  if (phase === 'paused') return 'rollback_paused'
+  return phase === 'rolled-back' ? 'rollback_completed' : 'rollback_started'
+}
+
+/** Newest first. */
+export function presentVersions(view: View, { id, spec, specVersion, kept = [] }: ServiceRecord): readonly ServiceVersion[] {
+  const earlier = kept.map(({ specVersion, verdict, replacedAtMs }) => ({
+    specVersion,
+    isCurrent: false,
+    verdict,
+    replacedAt: new Date(replacedAtMs),
+    ...needsOf(view.spec(id, specVersion)?.source ?? spec),
+  }))
+  return [{ specVersion, isCurrent: true, ...needsOf(spec) }, ...earlier.reverse()]
+}
+
+function needsOf({ task }: ServiceSpec): Pick<ServiceVersion, 'image' | 'command' | 'secrets' | 'configs'> {
+  const { image, command = [], secrets = [], configs = [] } = task
+  return {
+    ...(image !== undefined && { image }),
+    command,
+    secrets: secrets.map((use) => (typeof use === 'string' ? use : use.secret)),
+    configs: configs.map((use) => (typeof use === 'string' ? use : use.config)),
+  }
+}

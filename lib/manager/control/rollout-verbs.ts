@@ -1,0 +1,65 @@
+/** The verbs about rollouts, rollbacks and plans. */
+import { setImmediate } from 'node:timers/promises'
+import type { CallHead, ControlVerbs } from '../../api/control.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Op } from '../../model/command.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { newTry, rehearse, requestedRollback } from '../../orchestrator/index.js'
+import { resolveService } from '../../store/index.js'
+import { prepareSpec } from '../engines/prepare-spec.js'
+import { presentService } from './present.js'
+import { presentVersions } from './present-rollout.js'
+import type { ControlWorld } from './world.js'
+import type { Handlers, Writer } from './writer.js'
+
+type RolloutVerb = Extract<keyof ControlVerbs, `rollouts.${string}`>
+
+export function rolloutVerbs(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
+  const { store, clock } = world
+  const view = () => store.view()
+  const shown = (ref: string) => presentService(view(), resolveService(view(), ref))
+  return {
+    'rollouts.rollback': async ({ ref, to }, head) => {
+      await once(head, () => submit([requestedRollback(view(), resolveService(view(), ref), to)], head))
+      return shown(ref)
+    },
+    'rollouts.steer': async ({ ref, action }, head) => {
+      const { id } = resolveService(view(), ref)
+      const steer: Op = { op: 'rollout.steer', id, action }
+      await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], head)
+      return shown(id)
+    },
+    'rollouts.versions': async ({ ref }) => ({ items: presentVersions(view(), resolveService(view(), ref)) }),
+    'rollouts.plan': async ({ specs: given, missing }, head) => {
+      const specs: ServiceSpec[] = []
+      for (const spec of given) {
+        const was = view().serviceByName(spec.name)
+        specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), head)).spec)
+      }
+      const options = { version: view().version, nowMs: store.time.peek(), missing }
+      return { items: await inSlices(rehearse(store.rows(), specs, options), clock, head) }
+    },
+  }
+}
+
+/** How long a plan may block the event loop, which raft heartbeats also need. */
+const sliceMs = 8
+
+async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs, signal }: CallHead): Promise<T> {
+  const endMs = clock.now() + deadlineMs
+  for (let fromMs = clock.now(); ; ) {
+    const next = work.next()
+    if (next.done) return next.value
+    if (clock.now() - fromMs < sliceMs) continue
+    await setImmediate()
+    fromMs = clock.now()
+    if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the plan was aborted by its caller', { what: 'plan' })
+    if (fromMs > endMs)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', 'the plan was not finished in time; allow more time', {
+        what: 'plan',
+        timeoutMs: deadlineMs,
+      })
+  }
+}

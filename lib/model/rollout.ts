@@ -1,0 +1,95 @@
+/** The replicated records of a rollout, of earlier versions and of a drain. They need level 3 and hold no `undefined`. */
+import type { RollbackPolicy } from './rollout-policy.js'
+
+export const rolloutPhases = ['updating', 'rolling-back', 'paused', 'completed', 'rolled-back'] as const
+export type RolloutPhase = (typeof rolloutPhases)[number]
+
+/** The default of `monitorMs`. A longer time catches later crashes, but each doubling of a rollout waits this long. */
+export const defaultMonitorMs = 5_000
+
+/** The change of a service to one spec version. A new leader continues it from this record and the tasks. */
+export interface Rollout {
+  /** The first spec version that belongs to this rollout. A new try raises the service's version, but not this one. */
+  readonly specVersion: number
+  readonly phase: RolloutPhase
+  readonly startedAtMs: number
+  /** When the phase was entered. Deadlines count from this time at the earliest, so a pause uses up none. */
+  readonly phaseAtMs: number
+  /** The number of slots that have run the version for `monitorMs`. */
+  readonly done: number
+  readonly total: number
+  /** Slots in which the version has failed. */
+  readonly failed: readonly number[]
+  /** Slots in which the version has failed more than once. */
+  readonly failedAgain: readonly number[]
+  /** The rollout fails at this time unless it makes progress. */
+  readonly deadlineAtMs?: number
+  /** Since when no slot can be replaced. */
+  readonly stuckSinceMs?: number
+  /** What the rollout waits for, or why it is paused. Empty otherwise. */
+  readonly reason: string
+  /** The id of the task that paused the rollout or caused its rollback. */
+  readonly failedTask?: string
+  readonly rollback?: Rollback
+  readonly isPausedByRequest?: boolean
+  /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
+  readonly isDismissed?: boolean
+}
+
+export interface Rollback {
+  /** The spec version that is abandoned. */
+  readonly from: number
+  /** The kept version that is restored. It returns under a new number, because spec versions only rise. */
+  readonly to: number
+  /** Why the rollout failed. Absent if an operator asked for the rollback. */
+  readonly failure?: string
+  /** The rollback policy of the abandoned version. */
+  readonly policy?: RollbackPolicy
+}
+
+/** Marks a write of a service as a rollback. */
+export interface RollbackCause extends Pick<Rollback, 'to' | 'failure'> {
+  readonly failedTask?: string
+}
+
+/** The leader's update of a rollout. `failed` lists only the slots that have failed since the last step. */
+export type RolloutStep = Pick<
+  Rollout,
+  'specVersion' | 'phase' | 'done' | 'total' | 'failed' | 'deadlineAtMs' | 'stuckSinceMs' | 'reason' | 'failedTask'
+>
+
+export function isUnderWay(rollout: Pick<Rollout, 'phase'> | undefined): boolean {
+  return rollout?.phase === 'updating' || rollout?.phase === 'rolling-back'
+}
+
+/** The number of earlier versions that a service keeps. Its last good version stays in any case. */
+export const keptVersionsMax = 5
+
+/** An earlier version. The user's spec is the `source` of its spec row. */
+export interface KeptVersion {
+  readonly specVersion: number
+  readonly replacedAtMs: number
+  /** `unproven`: the version was replaced before it had reached all slots. */
+  readonly verdict: 'good' | 'failed' | 'unproven'
+  /** The service's `restartedVersion` at that time, or 0. */
+  readonly restartedVersion: number
+}
+
+/** @param kept Oldest first. */
+export function lastGood(kept: readonly KeptVersion[] = []): KeptVersion | undefined {
+  return kept.findLast(({ verdict }) => verdict === 'good')
+}
+
+export const defaultDrainTimeoutMs = 60_000
+export const stoppedNamesMax = 100
+
+/** A paced drain. A drained node without this record loses all its tasks at once. */
+export interface Drain {
+  /** Tasks that are still on the node at this time are stopped. */
+  readonly untilMs: number
+  /** A task that no other node can take keeps running until `untilMs`. */
+  readonly isHolding: boolean
+  readonly isExpired: boolean
+  /** The names of tasks that were stopped for lack of room or time, at most `stoppedNamesMax`. */
+  readonly stopped: readonly string[]
+}

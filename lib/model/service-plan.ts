@@ -1,0 +1,52 @@
+/** What a change to a service would do, if every task starts and the cluster stays as it is. */
+import type { UpdateOrder } from './rollout-policy.js'
+import type { ServiceSpec } from './service.js'
+
+export interface ServicePlan {
+  readonly name: string
+  readonly action: 'create' | 'update' | 'none'
+  /** The service's version from which the plan was made, or 0 for a new service. The plan applies only at this version. */
+  readonly version: number
+  readonly spec: ServiceSpec
+  readonly changes: readonly FieldChange[]
+  /** In the order in which they begin. */
+  readonly steps: readonly PlannedStep[]
+  /** There are more steps than the 1,000 that are listed. */
+  readonly isCut: boolean
+  /** The fewest slots that run at any moment. */
+  readonly leastRunning: number
+  /** Slots that would not get a task of the new spec. */
+  readonly unplaced?: Unplaced
+}
+
+/** The values of environment variables are left out, because they may be secret. */
+export interface FieldChange {
+  /** Such as `task.env.LOG_LEVEL`. */
+  readonly path: string
+  readonly type: 'added' | 'removed' | 'changed'
+  readonly from?: unknown
+  readonly to?: unknown
+}
+
+export interface PlannedStep {
+  /** From 1. The steps of a wave begin together. */
+  readonly wave: number
+  /** `move` replaces a task by one on another node. */
+  readonly action: 'start' | 'stop' | 'replace' | 'move'
+  /** `web.1` */
+  readonly task: string
+  readonly slot: number
+  /** The name of the node on which a task stops. */
+  readonly from?: string
+  /** The name of the node on which a task starts. */
+  readonly to?: string
+  /** With 'stop-first', the slot is interrupted. */
+  readonly order?: UpdateOrder
+}
+
+export interface Unplaced {
+  readonly count: number
+  readonly why: string
+  /** A single change that would make room, if one was found. */
+  readonly remedy?: string
+}

@@ -1,0 +1,91 @@
+/** Turns the decisions about a service's slots into changes to their tasks. Pure. */
+import { isTerminal, type Task } from '../model/task.js'
+import { fencedUntilMs, type Silence } from './fencing.js'
+import { earlier, TaskChanges } from './plan.js'
+import { startsAtMs } from './restart.js'
+import { type Course, versionFor } from './rollout/course.js'
+import type { Moves } from './rollout/exchange.js'
+import type { Occupancy } from './slots.js'
+import { isAway, isMeantToRun, mustLeave } from './task-facts.js'
+import type { Place } from './update.js'
+
+export class SlotFiller {
+  readonly changes = new TaskChanges()
+  wakeAtMs: number | undefined
+  readonly #course: Course
+  readonly #silence: Silence
+  readonly #replaced: ReadonlySet<Task>
+
+  constructor(course: Course, silence: Silence, { begun, stopped, replaced }: Moves) {
+    this.#course = course
+    this.#silence = silence
+    this.#replaced = new Set(replaced)
+    const desired = course.policy.order === 'start-first' ? 'running' : 'ready'
+    for (const { place, specVersion } of begun)
+      this.changes.create(place.slot.number, desired, undefined, place.node, specVersion)
+    for (const task of stopped) this.changes.shutdown(task)
+  }
+
+  /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
+  fill(place: Place): void {
+    const { slot, occupancy, node } = place
+    const { nowMs } = this.#course
+    const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
+    this.#stopOthers(place, keeps)
+    const specVersion = versionFor(this.#course, slot)
+    if (occupancy.state === 'ended' || specVersion === undefined) return
+    if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
+      this.wakeAtMs = earlier(this.wakeAtMs, occupancy.createAfterMs)
+    } else if (keeps === undefined) {
+      const startAfterMs = occupancy.state === 'empty' ? occupancy.startAfterMs : undefined
+      const desired = this.#mayStart(slot.tasks, startAfterMs, nowMs) ? 'running' : 'ready'
+      this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
+    } else if (keeps.desired === 'ready') {
+      // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
+      const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
+      const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
+      if (this.#mayStart(predecessors, startAfterMs, keeps.createdAtMs)) this.changes.run(keeps)
+    }
+  }
+
+  #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
+    const { view, freshness } = this.#course
+    const stays = occupancy.state === 'ended' ? occupancy.last : keeps
+    for (const task of slot.tasks) {
+      if (task === keeps || task === successor || !isMeantToRun(task)) continue
+      if (stays !== undefined && task.generation > stays.generation) this.#abandon(task, stays)
+      else if (!(isAway(view, task) && mayComeBack(occupancy, task) && freshness.isCurrent(task))) this.changes.shutdown(task)
+    }
+  }
+
+  /**
+   * A successor from an update or a failed move stays in the slot's history, for its logs. Any other replacement has merely
+   * become unnecessary, for example because the original task's node has returned, and is removed.
+   */
+  #abandon(task: Task, stays: Task): void {
+    const { view, service } = this.#course
+    const isOfUpdate = service.rollout !== undefined && task.node !== undefined && task.specVersion !== stays.specVersion
+    if (isOfUpdate || (isTerminal(task.observed) && mustLeave(view, stays))) this.changes.shutdown(task)
+    else this.changes.remove(task)
+  }
+
+  /** If the answer is no, the planner is woken when it may change. */
+  #mayStart(predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): boolean {
+    const { view, nowMs } = this.#course
+    const atMs = Math.max(
+      startsAtMs(view, predecessors, startAfterMs, createdAtMs),
+      fencedUntilMs(view, predecessors, this.#silence, nowMs),
+    )
+    if (atMs > nowMs) this.wakeAtMs = earlier(this.wakeAtMs, atMs)
+    return atMs <= nowMs
+  }
+}
+
+/**
+ * A task on a down node keeps its desired state until a replacement runs or the slot is finished.
+ * If no replacement is allowed, the task keeps that state indefinitely.
+ */
+function mayComeBack(occupancy: Occupancy, task: Task): boolean {
+  if (occupancy.state === 'ended') return occupancy.last === task || occupancy.verdict.kind === 'exhausted'
+  return occupancy.state === 'empty' || (occupancy.state === 'filled' && occupancy.task.observed !== 'running')
+}

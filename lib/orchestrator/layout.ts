@@ -1,0 +1,73 @@
+/** Decides which slots a service has: one per replica, or one per suitable node. Pure. */
+import { levelOf } from '../model/level.js'
+import type { Task } from '../model/task.js'
+import { globalPlaces } from './global.js'
+import { inSteps, nothing, type PlanStep } from './plan.js'
+import { type Course, placeOf } from './rollout/course.js'
+import { noneResting, type Resting, surveyOf } from './rollout/resting.js'
+import { keptOf } from './shrink.js'
+import { occupancyOf, slotAt, slotsOf } from './slots.js'
+import type { Place } from './update.js'
+
+export interface Layout {
+  /** The slots that are not in `resting`, by number. New slots are vacant. */
+  readonly places: readonly Place[]
+  readonly resting: Resting
+  /** The tasks of slots that the service no longer has. */
+  readonly surplus: readonly Task[]
+  /** Set while a scale-down has not yet chosen its slots. */
+  readonly undecidedUntilMs?: number | undefined
+}
+
+/** Reads only the slots in which something happens, unless the number of slots has to change. */
+export function* layoutOf(course: Course): Generator<PlanStep, Layout> {
+  const { view, service, spec } = course
+  if (spec.mode.isGlobal) return yield* wholeLayoutOf(course)
+  const { resting, restless } = surveyOf(course)
+  // Updates below level 3 derive their progress from all slots.
+  if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(course)
+  const places: Place[] = []
+  yield* inSteps(restless, (number) => {
+    const place = placeOf(course, slotAt(view, service.id, number))
+    if (place.occupancy.state !== 'vacant') places.push(place)
+  })
+  return resting.count + places.length === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(course)
+}
+
+/** Reads every slot. It leads to the same plan as `layoutOf`. */
+export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
+  const { view, service, spec, nowMs } = course
+  const hasExchanges = levelOf(view.cluster) >= 3
+  const all: Place[] = []
+  yield* inSteps(slotsOf(view, service.id), (slot) =>
+    all.push(hasExchanges ? placeOf(course, slot) : { slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }),
+  )
+  if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
+  const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
+  const { places: kept, undecidedUntilMs } = keptOf(taken, spec.mode.replicas, service.updatedAtMs, nowMs)
+  yield nothing
+  const surplus: Task[] = []
+  if (kept.length < taken.length) {
+    const stays = new Set(kept)
+    yield* inSteps(taken, (place) => {
+      if (!stays.has(place)) surplus.push(...place.slot.tasks.filter(({ desired }) => desired !== 'remove'))
+    })
+  }
+  const places: Place[] = []
+  yield* inSteps(withNewPlaces(kept, all, spec.mode.replicas), (place) => places.push(place))
+  return { places, resting: noneResting, surplus, undecidedUntilMs }
+}
+
+/** Yields the kept slots, plus the lowest free slots needed to reach `replicas`, by number. `all` must be sorted by number. */
+function* withNewPlaces(places: readonly Place[], all: readonly Place[], replicas: number): Generator<Place> {
+  if (places.length >= replicas) return yield* places
+  // There are too few slots, so every occupied slot is kept.
+  let missing = replicas - places.length
+  let at = 0
+  for (let number = 1; missing > 0 || at < all.length; number++) {
+    const known = all[at]?.slot.number === number ? all[at++] : undefined
+    const isTaken = known !== undefined && known.occupancy.state !== 'vacant'
+    if (isTaken) yield known
+    else if (missing-- > 0) yield known ?? { slot: { number, tasks: [] }, occupancy: { state: 'vacant' } }
+  }
+}

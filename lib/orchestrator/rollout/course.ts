@@ -1,0 +1,67 @@
+/** What all rules of one plan know about a service, and how they read a slot that holds two live tasks. Pure. */
+import { isUnderWay, lastGood } from '../../model/rollout.js'
+import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import type { View } from '../../store/view.js'
+import type { Gate } from '../gate.js'
+import { ableTasks, occupancyOf, type Slot } from '../slots.js'
+import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
+import type { Freshness, Place } from '../update.js'
+import type { Policy } from './policy.js'
+
+export interface Course {
+  readonly view: View
+  readonly service: Service
+  readonly spec: ResolvedServiceSpec
+  readonly nowMs: number
+  readonly policy: Policy
+  readonly freshness: Freshness
+  readonly gate: Gate
+}
+
+/** True while no further slot may get the current version. */
+export function isHeld({ service, gate }: Course): boolean {
+  return service.rollout?.phase === 'paused' || gate.state !== 'open'
+}
+
+/**
+ * The spec version of a slot's next task. While an update is held, slots that it has not reached stay on their version, and new
+ * slots get the last good version. Undefined if no version may start.
+ */
+export function versionFor(course: Course, { tasks }: Slot): number | undefined {
+  const { specVersion, rollout, kept } = course.service
+  if (!isHeld(course) || rollout?.rollback !== undefined) return specVersion
+  const last = tasks.find(isMeantToRun) ?? tasks.findLast(({ desired }) => desired !== 'remove')
+  const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
+  if (last === undefined) return fallback?.specVersion ?? (course.gate.state === 'open' ? specVersion : undefined)
+  return last.specVersion < (rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+}
+
+/** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */
+export function versionForMove(course: Course, task: Task): number {
+  const { specVersion, rollout } = course.service
+  const isUnproven = rollout?.rollback === undefined && (isUnderWay(rollout) || isHeld(course))
+  return isUnproven && !course.freshness.isCurrent(task) ? task.specVersion : specVersion
+}
+
+/** Reads a slot. In an exchange, the slot is filled by its running task, the incumbent, and also has a `successor`. */
+export function placeOf(course: Course, slot: Slot): Place {
+  const { view, service, nowMs } = course
+  const specVersion = versionFor(course, slot) ?? service.specVersion
+  const isCurrent = specVersion === service.specVersion
+  const spec = isCurrent ? course.spec : (view.spec(service.id, specVersion) ?? course.spec)
+  const place = { slot, occupancy: occupancyOf(view, slot, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
+  const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
+  const [incumbent, successor] = [able.find(isServing), able.at(-1)]
+  if (incumbent === undefined || successor === undefined || incumbent === successor) return place
+  const occupancy = { state: 'filled', task: incumbent } as const
+  if (isSuccessorWanted(course, incumbent, successor)) return { slot, occupancy, successor }
+  // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
+  return course.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
+}
+
+function isSuccessorWanted(course: Course, incumbent: Task, successor: Task): boolean {
+  const { view, freshness } = course
+  if (mustLeave(view, incumbent) && successor.specVersion === versionForMove(course, incumbent)) return true
+  return !freshness.isCurrent(incumbent) && freshness.isCurrent(successor) && (!isHeld(course) || isServing(successor))
+}

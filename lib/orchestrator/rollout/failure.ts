@@ -1,0 +1,75 @@
+/** Decides whether the version of a rollout has failed in a slot. Pure. */
+import type { Rollout } from '../../model/rollout.js'
+import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
+import { nextNode } from '../elsewhere.js'
+import { delayAfterDeathsMs } from '../node-death.js'
+import type { Slot } from '../slots.js'
+import { endedByItself, isMeantToRun } from '../task-facts.js'
+import type { Place } from '../update.js'
+import type { Course } from './course.js'
+
+export interface Failure {
+  readonly reason: string
+  readonly task?: Task | undefined
+}
+
+/** A task fails if it reports nothing for this long before its start. A pull reports its progress, and has its own deadline. */
+const silentPreparingMs = 10 * 60_000
+
+/**
+ * A task of the rollout that has ended by its own fault. The plan that reports the task also marks it as replaced, so every
+ * leader counts it exactly once. Restarts count too, and so does a crash after `monitorMs`.
+ */
+export function crashIn(course: Course, rollout: Rollout, slot: Slot): Failure | undefined {
+  for (const task of slot.tasks) {
+    if (task.specVersion < rollout.specVersion || !isMeantToRun(task)) continue
+    const words = faultOf(course, rollout, slot, task)
+    if (words !== undefined) return { task, reason: `${nameOf(course, task)} ${words}` }
+  }
+  return undefined
+}
+
+function faultOf({ view, service, spec }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
+  const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
+  if (delayAfterDeathsMs(view, ofRollout, task, 0) !== undefined) return 'seems to kill the nodes that run it'
+  if (!endedByItself(task) || endedWithNode(task) || task.message.startsWith(stoppedMessage)) return undefined
+  if (task.observed === 'failed') return `failed: ${task.message}`
+  if (task.observed === 'complete')
+    return spec.restart.when === 'any' && !isRepeating(rollout, slot) ? `ended instead of running on: ${task.message}` : undefined
+  return nextNode(view, service, spec, task) === 'now' ? undefined : `was rejected, and no other node can run it: ${task.message}`
+}
+
+/** True if earlier versions completed in this slot too. The service then relies on restarts to repeat its task. */
+export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean {
+  return tasks.some((task) => task.specVersion < specVersion && task.observed === 'complete')
+}
+
+/** When the slot's newest task must have made progress. Undefined if the task waits for the leader, or its node is silent. */
+export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Task): number | undefined {
+  if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
+  if (task.observed === task.desired) return undefined
+  const allowedMs = Math.max(policy.progressDeadlineMs, task.observed === 'starting' ? 0 : silentPreparingMs)
+  return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
+}
+
+export function missedDeadline(course: Course, task: Task): Failure {
+  const key = course.service.rollout?.rollback === undefined ? 'update' : 'rollback'
+  const words =
+    task.observed === 'starting'
+      ? `did not get healthy within ${course.policy.progressDeadlineMs / 1000} s (${key}.progressDeadlineMs)`
+      : `has made no progress since it was ${task.observed}`
+  return { task, reason: `${nameOf(course, task)} ${words}: ${task.message}` }
+}
+
+/** The time before which a slot gets no further successor of this version, because the last successor has just failed. */
+export function retryAtMs({ view, service, spec }: Course, { slot, occupancy }: Place, specVersion: number): number {
+  const last = slot.tasks.at(-1)
+  const hasFailed = occupancy.state === 'filled' && last?.specVersion === specVersion && endedByItself(last)
+  if (!hasFailed || nextNode(view, service, spec, last) === 'now') return Number.NEGATIVE_INFINITY
+  // Without a minimum, a restart delay of 0 would make this a busy loop.
+  return last.observedAtMs + Math.max(1_000, spec.restart.delayMs)
+}
+
+function nameOf({ view, spec }: Course, { slot, node }: Task): string {
+  return `${spec.name}.${slot} on ${view.node(node ?? '')?.name ?? 'a removed node'}`
+}

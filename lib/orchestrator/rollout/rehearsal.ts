@@ -1,0 +1,162 @@
+/**
+ * Makes the plan of a change by rehearsing it on a copy of the tables. The real planners, scheduler and store do the work; only
+ * the workers and the time are simulated. Pure.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Op, TaskObservation } from '../../model/command.js'
+import type { Service, ServiceSpec } from '../../model/service.js'
+import type { ServicePlan } from '../../model/service-plan.js'
+import { isTerminal, rank, type Task, type TaskState } from '../../model/task.js'
+import { type PlacementReport, placementSteps } from '../../scheduler/index.js'
+import { applyCommand } from '../../store/apply.js'
+import type { Change } from '../../store/changes.js'
+import { decide } from '../../store/decide.js'
+import type { Row } from '../../store/rows.js'
+import { refusalOf } from '../../store/store.js'
+import { Tables } from '../../store/tables.js'
+import { chunksOf } from '../chunks.js'
+import { newDeploy } from '../new-try.js'
+import { earlier } from '../plan.js'
+import { planService } from '../replicated.js'
+import { isMeantToRun, nodeIsGone } from '../task-facts.js'
+import { changedFields } from './changed-fields.js'
+import { refuseUpdateOverBudget } from './drain.js'
+import { StepLog } from './step-log.js'
+import { unplacedOf } from './unplaced.js'
+
+export interface RehearsalOptions {
+  /** The raft index of the rows. */
+  readonly version: number
+  readonly nowMs: number
+  /** What to do about secrets, configs and networks that do not exist. */
+  readonly missing: 'refuse' | 'assume'
+}
+
+/**
+ * Plans each validated spec on the result of the earlier specs. Yields wherever the caller may pause.
+ * @throws {SkeinError} what the real change would be refused with
+ */
+export function* rehearse(
+  rows: Iterable<Row>,
+  specs: readonly ServiceSpec[],
+  options: RehearsalOptions,
+): Generator<void, readonly ServicePlan[]> {
+  const stage = new Stage(options)
+  for (const row of rows) yield stage.copy(row)
+  const plans: ServicePlan[] = []
+  for (const spec of specs) {
+    if (options.missing === 'assume') stage.assumeNeedsOf(spec)
+    plans.push(yield* stage.play(spec))
+  }
+  return plans
+}
+
+class Stage {
+  readonly #tables = new Tables()
+  #nowMs: number
+  #ids = 0
+
+  constructor({ version, nowMs }: RehearsalOptions) {
+    this.#tables.version = version
+    this.#nowMs = nowMs
+  }
+
+  copy(row: Row): void {
+    if (row.kind !== 'kv' && row.kind !== 'request') this.#tables.write(row)
+  }
+
+  assumeNeedsOf({ task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {
+    const tables = this.#tables
+    const row = <Rest>(name: string, rest: Rest) => {
+      const id = this.#newId()
+      return { key: id, record: { id, name, labels: {}, createdAtMs: 0, updatedAtMs: 0, version: 0, ...rest } }
+    }
+    for (const name of secrets.map((use) => (typeof use === 'string' ? use : use.secret)))
+      if (!tables.secretByName(name)) tables.write({ kind: 'secret', ...row(name, { sealed: new Uint8Array() }) })
+    for (const name of configs.map((use) => (typeof use === 'string' ? use : use.config)))
+      if (!tables.configByName(name)) tables.write({ kind: 'config', ...row(name, { data: new Uint8Array() }) })
+    for (const name of networks) if (!tables.networkByName(name)) tables.write({ kind: 'network', ...row(name, {}) })
+  }
+
+  *play(spec: ServiceSpec): Generator<void, ServicePlan> {
+    const tables = this.#tables
+    const was = tables.serviceByName(spec.name)
+    const id = was?.id ?? this.#newId()
+    if (was !== undefined) refuseUpdateOverBudget(tables, was, spec)
+    // The plan assumes that dependencies become ready and that the pre-deploy task succeeds.
+    const { dependsOn: _dependsOn, preDeploy: _preDeploy, ...ungated } = spec
+    this.#apply([{ op: was ? 'service.update' : 'service.create', id, spec: ungated }, ...newDeploy(tables, id)])
+    const log = new StepLog(tables, id)
+    const report = yield* this.#playOut(id, log)
+    const unplaced = unplacedOf(tables, id, report)
+    const change = isDeepStrictEqual(was?.spec, spec) ? 'none' : 'update'
+    return {
+      name: spec.name,
+      action: was === undefined ? 'create' : change,
+      version: was?.version ?? 0,
+      spec,
+      changes: changedFields(was?.spec ?? { name: spec.name }, spec),
+      ...log.summary(),
+      ...(unplaced && { unplaced }),
+    }
+  }
+
+  /** Plays until the service is at rest or stuck. Returns the scheduler's last report on the service. */
+  *#playOut(id: string, log: StepLog): Generator<void, PlacementReport | undefined> {
+    const tables = this.#tables
+    for (;;) {
+      const { version } = tables
+      let wakeAtMs: number | undefined
+      let report: PlacementReport | undefined
+      for (const step of planService(tables, tables.service(id) as Service, this.#nowMs, () => Number.POSITIVE_INFINITY)) {
+        wakeAtMs = earlier(wakeAtMs, step.wakeAtMs)
+        yield* this.#carryOut(step.ops, log)
+      }
+      for (const step of placementSteps(tables, this.#nowMs)) {
+        if (step.report?.group.startsWith(id)) report = step.report
+        yield* this.#carryOut(step.ops, log)
+      }
+      yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#obedientReports(id) }], log)
+      log.endRound()
+      if (log.isFull || tables.service(id)?.rollout?.stuckSinceMs !== undefined) return report
+      if (tables.version !== version) continue
+      if (wakeAtMs === undefined) return report
+      this.#nowMs = wakeAtMs
+    }
+  }
+
+  #obedientReports(id: string): readonly TaskObservation[] {
+    const tables = this.#tables
+    const updates: TaskObservation[] = []
+    for (const slot of tables.census(id).unsteady) {
+      for (const task of tables.tasksOfSlot(id, slot)) {
+        const state = nodeIsGone(tables, task) ? undefined : obedientState(task)
+        if (state !== undefined) updates.push({ task: task.handle, state, message: '' })
+      }
+    }
+    return updates
+  }
+
+  *#carryOut(ops: readonly Op[], log: StepLog): Generator<void> {
+    yield
+    for (const chunk of chunksOf(ops)) yield log.note(this.#apply(chunk))
+  }
+
+  #apply(ops: readonly Op[]): readonly Change[] {
+    const index = this.#tables.version + 1
+    const command = { requestId: String(index), atMs: this.#nowMs, by: 'leader', ops: decide(this.#tables, ops) }
+    const { outcome, changes } = applyCommand(this.#tables, command, index)
+    if (!outcome.ok) throw refusalOf(outcome)
+    return changes
+  }
+
+  #newId(): string {
+    return `plan${String(++this.#ids).padStart(8, '0')}`
+  }
+}
+
+function obedientState(task: Task): TaskState | undefined {
+  if (task.node === undefined || isTerminal(task.observed)) return undefined
+  if (!isMeantToRun(task)) return 'shutdown'
+  return rank(task.observed) < rank(task.desired) ? task.desired : undefined
+}

@@ -1,0 +1,72 @@
+/** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
+import { nodeIsLost } from '../../scheduler/index.js'
+import { type Share, steadyTaskOf } from '../../store/census.js'
+import { slotAt } from '../slots.js'
+import { mustLeave } from '../task-facts.js'
+import type { Place } from '../update.js'
+import type { Course } from './course.js'
+
+/** The steady slots whose tasks may stay on their nodes. */
+export interface Resting {
+  readonly count: number
+  /** The shares whose tasks do not match the current spec. */
+  readonly outdated: readonly Share[]
+  readonly outdatedCount: number
+  /** The number of current tasks by the time at which they began to run. Only times within the monitoring or the delay. */
+  readonly recent: ReadonlyMap<number, number>
+}
+
+export const noneResting: Resting = { count: 0, outdated: [], outdatedCount: 0, recent: new Map() }
+
+/** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
+export function surveyOf(course: Course): { readonly resting: Resting; readonly restless: Uint32Array } {
+  const { view, service, freshness, policy, nowMs } = course
+  const census = view.census(service.id)
+  const restless = [...census.unsteady]
+  const resting = { count: 0, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
+  const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
+  const note = (sinceMs: number, count: number): void => {
+    if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
+  }
+  for (const { shares, steadySince } of census.cohorts.values()) {
+    const others: Share[] = []
+    for (const share of shares.values()) {
+      if (nodeIsLost(view, share) || mustLeave(view, share)) {
+        for (const slot of share.steady) restless.push(slot)
+        others.push(share)
+        continue
+      }
+      resting.count += share.steady.size
+      if (freshness.isCurrent(share)) continue
+      resting.outdated.push(share)
+      resting.outdatedCount += share.steady.size
+      others.push(share)
+    }
+    if (others.length === shares.size || ![...steadySince.keys()].some((sinceMs) => sinceMs > recentFromMs)) continue
+    for (const [sinceMs, count] of steadySince) note(sinceMs, count)
+    for (const { steady } of others)
+      for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
+  }
+  return { resting, restless: new Uint32Array(restless).sort() }
+}
+
+/** From each outdated share, the lowest `count` slots that `accepts` takes. The lowest `count` overall are among them. */
+export function* restingOutdated(
+  { view, service }: Course,
+  { outdated }: Resting,
+  count: number,
+  accepts: (place: Place) => boolean,
+): Generator<Place> {
+  for (const { steady } of outdated) {
+    let left = count
+    for (const number of steady) {
+      if (left <= 0) break
+      const slot = slotAt(view, service.id, number)
+      const task = steadyTaskOf(slot.tasks)
+      const place = task && ({ slot, occupancy: { state: 'filled', task } } as const)
+      if (place === undefined || !accepts(place)) continue
+      left--
+      yield place
+    }
+  }
+}

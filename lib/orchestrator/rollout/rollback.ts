@@ -1,0 +1,59 @@
+/** Builds the operation that restores a kept version. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../base/errors.js'
+import type { Op } from '../../model/command.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { RollbackCause } from '../../model/rollout.js'
+import type { Service, ServiceSpec } from '../../model/service.js'
+import { idsIn } from '../../store/apply-service.js'
+import { claimPorts } from '../../store/published-ports.js'
+import type { View } from '../../store/view.js'
+
+/**
+ * A rollback that an operator asks for. Without `to`, it restores the latest version that differs and did not fail.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION
+ */
+export function requestedRollback(view: View, service: Service, to: number | undefined): Op {
+  const { spec, kept = [] } = service
+  const numbers = kept.map(({ specVersion }) => specVersion)
+  const target =
+    to ??
+    kept.findLast(
+      ({ specVersion, verdict }) => verdict !== 'failed' && !isDeepStrictEqual(restoredSpec(view, service, specVersion), spec),
+    )?.specVersion
+  if (target === undefined || kept.length === 0) {
+    const remedy =
+      kept.length === 0
+        ? 'only an update of its tasks makes one'
+        : `to restore a failed or equal version, set to: ${numbers.join(' or ')}`
+    const words = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version' })
+  }
+  if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
+  const words = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: target })
+}
+
+/**
+ * Checks what the store will check, because the leader would repeat a refused rollback forever.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone or taken
+ */
+export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
+  const spec = restoredSpec(view, service, rollback.to)
+  try {
+    claimPorts(view, service.id, resolveServiceSpec(spec, idsIn(view)).resolved)
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${error.message}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rollback' }, { cause: error })
+  }
+  return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
+}
+
+/** The kept spec. If the service was scaled since, the present scale and its budget stay. */
+function restoredSpec(view: View, { id, spec, scaledVersion = 0 }: Service, specVersion: number): ServiceSpec {
+  const source = view.spec(id, specVersion)?.source ?? spec
+  if (scaledVersion <= specVersion) return source
+  const { mode: _mode, availability: _availability, ...rest } = source
+  return { ...rest, ...(spec.mode && { mode: spec.mode }), ...(spec.availability && { availability: spec.availability }) }
+}

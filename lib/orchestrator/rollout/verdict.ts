@@ -1,0 +1,95 @@
+/** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
+import { SkeinError } from '../../base/errors.js'
+import type { Op } from '../../model/command.js'
+import { isUnderWay, lastGood, type Rollout, type RolloutStep } from '../../model/rollout.js'
+import { taskId } from '../../model/task.js'
+import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import type { PlanStep } from '../plan.js'
+import type { Course } from './course.js'
+import type { Moves } from './exchange.js'
+import type { Failure } from './failure.js'
+import { hasTooManyFailures } from './policy.js'
+import { rollbackOp } from './rollback.js'
+import type { Tally } from './tally.js'
+
+export interface RolloutVerdict extends PlanStep {
+  /** The rollout has failed, so the rest of this plan is void. */
+  readonly isHalted: boolean
+}
+
+export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
+
+export function verdictOn(course: Course, tally: Tally, moves: Moves): RolloutVerdict {
+  const { service, policy, gate, nowMs } = course
+  const { rollout } = service
+  if (rollout === undefined || !isUnderWay(rollout)) return noVerdict
+  const { specVersion, phase } = rollout
+  const { done, total, deadlineAtMs, failures, failed } = tally
+  const step: RolloutStep = { specVersion, phase, done, total, failed: [...failures.keys()], reason: '' }
+  const [failure] = failures.values()
+  if (gate.state === 'failed') return halt(course, step, gate)
+  if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(course, step, failure)
+  if (gate.state === 'open' && tally.open === 0) {
+    const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
+    return record(course, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
+  }
+  const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
+  if (gate.state === 'wait' ? !gate.isStuck : tally.isMoving || hasMoves) {
+    const reason = gate.state === 'wait' ? gate.reason : ''
+    return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
+  }
+  if (gate.state === 'open' && policy.order === 'start-first' && tally.open <= tally.failedAgain.size)
+    return pause(course, step, leftBehind(course, tally.open))
+  const reason = gate.state === 'wait' ? gate.reason : obstacleOf(course, tally)
+  const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
+  const endMs = stuckSinceMs + policy.progressDeadlineMs
+  if (nowMs >= endMs) return halt(course, step, { reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
+  return record(course, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
+}
+
+/** Writes the step, unless the record says the same already. */
+function record({ service }: Course, rollout: Rollout, step: RolloutStep): RolloutVerdict {
+  const keys = ['phase', 'done', 'total', 'reason', 'deadlineAtMs', 'stuckSinceMs'] as const
+  const isKnown = step.failed.length === 0 && keys.every((key) => step[key] === rollout[key])
+  return { ops: isKnown ? [] : [{ op: 'rollout.step', id: service.id, step }], wakeAtMs: step.deadlineAtMs, isHalted: false }
+}
+
+/** Rolls back where the policy asks for it and a good version can be restored. Otherwise pauses. */
+function halt(course: Course, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+  const { view, service, policy } = course
+  if (policy.onFailure !== 'rollback') return pause(course, step, { reason, task })
+  const good = lastGood(service.kept)
+  if (good === undefined) return pause(course, step, { reason: `${reason}; no earlier version was good`, task })
+  try {
+    return halted(rollbackOp(view, service, { to: good.specVersion, failure: reason, ...(task && { failedTask: taskId(task) }) }))
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return pause(course, step, { reason: `${reason}; ${error.message}`, task })
+  }
+}
+
+function pause({ service }: Course, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+  const paused: RolloutStep = { ...step, phase: 'paused', reason, ...(task && { failedTask: taskId(task) }) }
+  return halted({ op: 'rollout.step', id: service.id, step: paused })
+}
+
+function halted(op: Op): RolloutVerdict {
+  return { ops: [op], wakeAtMs: undefined, isHalted: true }
+}
+
+/** The policy tolerates the failures, but a service with two versions must not be called completed. */
+function leftBehind({ view, service }: Course, slots: number): Failure {
+  const [task] = [...view.census(service.id).failures].sort((a, b) => b.handle - a.handle)
+  return {
+    task,
+    reason: `the new version failed twice in ${slots === 1 ? '1 slot' : `${slots} slots`}, where the old one still runs`,
+  }
+}
+
+function obstacleOf({ view, service, policy }: Course, { serving }: Tally): string {
+  const report = obstacleFor(view, service)
+  const reasons = report === undefined ? [] : [summaryOf(report)]
+  if (policy.minRunning > 0 && serving <= policy.minRunning)
+    reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)
+  return reasons.join('; ') || 'no node can take the remaining slots'
+}
