@@ -57,7 +57,7 @@ export class Ingress implements TaskTraffic {
 
   constructor(world: IngressWorld) {
     this.#world = world
-    this.#ports = new TaskPorts(world.identity.name, world.random)
+    this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
     this.#tickets = new Tickets({
       pool: world.pool,
       clock: world.clock,
@@ -96,12 +96,14 @@ export class Ingress implements TaskTraffic {
     const local = localTaskOf({ ...task, ownPorts: numbers }, {})
     if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
     const obstacle = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
-    if (obstacle !== undefined) throw portInUse(obstacle.why, obstacle.port)
+    // A port that moves from host mode to ingress stays with the old task until that task has ended.
+    if (obstacle !== undefined && !this.#ports.isClaimed(obstacle.port)) throw portInUse(obstacle.why, obstacle.port)
     return numbers
   }
 
   open(task: AssignedTask, unit: Unit): void {
     if (task.spec.ports === undefined && task.spec.image === undefined) return
+    this.#ports.claim(task)
     const local = localTaskOf(task, unit)
     this.#tasks.set(task.id, local)
     this.#send('setTask', task.id, local)
@@ -250,5 +252,9 @@ function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<
   })
   // A container without an address must not be looked for on the node's own ports.
   const isReachable = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
-  return { service, ports: isReachable ? ports : [], ownHost: isIsolated ? unit.host : undefined }
+  return {
+    service,
+    ports: isReachable ? ports : [],
+    ownHost: isIsolated && unit.forwardedPorts === undefined ? unit.host : undefined,
+  }
 }

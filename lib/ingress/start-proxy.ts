@@ -14,13 +14,16 @@ export interface StartedProxy {
   kill(): void
 }
 
+/** Without this, glibc returns the read buffers to the kernel after each collection, and page faults double the cost of a byte. */
+const allocatorSettings = { MALLOC_TRIM_THRESHOLD_: String(64 * 1024 * 1024) }
+
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
   // The app's preloads and inspector port are not for the proxy.
   const { NODE_OPTIONS: _, ...env } = process.env
   const child = spawn(process.execPath, [program, JSON.stringify(identity)], {
-    env,
+    env: { ...allocatorSettings, ...env },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     serialization: 'advanced',
     windowsHide: true,

@@ -1,6 +1,8 @@
 /** Chooses the ports on which the tasks of this node listen. */
 import type { AssignedTask } from '../api/session.js'
+import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import { claimsOfTask, hasOwnAddress, type PortClaim, type TaskPort, variableOf } from '../model/port.js'
 import { bindTcp, bindUdp, describeBindError, isTaken } from './bind.js'
@@ -11,22 +13,29 @@ import { bindTcp, bindUdp, describeBindError, isTaken } from './bind.js'
  */
 const free = { from: 20_000, count: 10_000 }
 const attemptsMax = 200
+/** Pauses before a fixed port counts as taken. A proxy may still be closing it for a service that has just given it up. */
+const retriesMs = [50, 200, 500]
 
 export class TaskPorts {
   readonly #nodeName: string
   readonly #random: Random
+  readonly #clock: Clock
+  /** The fixed ports of running tasks. */
+  readonly #claims = new Map<string, readonly PortClaim[]>()
   /** The task to which each free port was given. A port is still unbound while its task starts. */
   readonly #given = new Map<number, string>()
 
-  constructor(nodeName: string, random: Random) {
+  constructor(nodeName: string, random: Random, clock: Clock) {
     this.#nodeName = nodeName
     this.#random = random
+    this.#clock = clock
   }
 
   /** One number for each port of the task. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   async choose({ id, spec }: AssignedTask): Promise<readonly number[]> {
     for (const claim of claimsOfTask(spec)) {
-      const error = await probe(claim)
+      let error = await probe(claim)
+      for (const pauseMs of retriesMs) if (isTaken(error)) error = await pause(this.#clock, pauseMs).then(() => probe(claim))
       // Other errors prove nothing: an engine or the task may have privileges that the peer lacks.
       if (isTaken(error)) throw portInUse(describeBindError(claim, this.#nodeName, error), claim.port)
     }
@@ -40,7 +49,16 @@ export class TaskPorts {
     return numbers
   }
 
+  claim({ id, spec }: AssignedTask): void {
+    this.#claims.set(id, claimsOfTask(spec))
+  }
+
+  isClaimed(port: number): boolean {
+    return [...this.#claims.values()].flat().some((claim) => claim.port === port)
+  }
+
   release(task: string): void {
+    this.#claims.delete(task)
     for (const [port, owner] of this.#given) if (owner === task) this.#given.delete(port)
   }
 

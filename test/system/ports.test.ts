@@ -201,6 +201,16 @@ t.test('host mode binds a port to one task of a node', async (t) => {
   t.ok(await answers('127.0.0.1', direct), 'without an address, the process listens there itself')
 })
 
+t.test('an update moves a port from host mode to ingress and back', async (t) => {
+  const published = await unusedPort()
+  await deploy(a, { name: 'moved', placement: on(b), update: { monitorMs: 0 }, ports: [{ published, mode: 'host' }] })
+  for (const mode of ['ingress', 'host'] as const) {
+    await a.services.update('moved', (spec) => ({ ...spec, ports: [{ published, mode }] }))
+    await converged(a, 'moved')
+    t.ok(await answers(mode === 'host' ? '127.0.0.1' : hostC, published))
+  }
+})
+
 t.test('a port of a foreign process rejects the task, which names port and node', async (t) => {
   const port = await unusedPort()
   const foreign = createServer().listen(port, hostB)

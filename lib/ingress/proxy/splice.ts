@@ -18,15 +18,21 @@ function forward(from: Duplex, to: Duplex): void {
     to.once('drain', resume)
   })
   const ended = (): void => {
-    to.end()
+    // Closing a finished socket at once saves a system call and a turn of the event loop.
+    if (isFinished(to, from) && to instanceof Socket && !('encrypted' in to)) to.destroy()
+    else to.end()
     if (!to.readableEnded && from instanceof Socket) from.setTimeout(halfClosedIdleMs, () => from.destroy())
   }
   const closed = (): void => {
-    if (!from.readableEnded || !from.writableFinished) reset(to)
+    if (!isFinished(from, to)) reset(to)
   }
   from.on('end', ended).on('close', closed).on('error', ignore).resume()
   if (from.readableEnded) ended()
   if (from.destroyed) closed()
+}
+
+function isFinished(stream: Duplex, other: Duplex): boolean {
+  return stream.readableEnded && other.readableEnded && stream.writableLength === 0
 }
 
 /** Closes a connection so that the other end sees an error. It could take an orderly close for the end of a complete answer. */
