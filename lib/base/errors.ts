@@ -117,7 +117,12 @@ export function isOneOf(error: unknown, codes: readonly ErrorCode[]): boolean {
   return codes.some((code) => isSkeinError(error, code))
 }
 
+/** Unlike `instanceof`, also true for Node's own errors when skein runs in a `vm` context, as under Jest. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
+}
+
 /** The message of any thrown value. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  return isError(error) ? error.message : String(error)
 }

@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { SkeinError } from '../base/errors.js'
+import { isError, SkeinError } from '../base/errors.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { StackBuild } from './build.js'
@@ -258,5 +258,5 @@ function shown(file: string): string {
 }
 
 function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
+  return isError(error) && 'code' in error ? error.code : undefined
 }

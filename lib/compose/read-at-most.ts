@@ -3,7 +3,7 @@ import { Socket } from 'node:net'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { isatty, ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
-import { messageOf } from '../base/errors.js'
+import { isError, messageOf } from '../base/errors.js'
 
 /** Reads at most `bytesMax` bytes from the start of a file. */
 export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
@@ -49,7 +49,7 @@ export async function readStreamAtMost(
 
 /** For people: why a file could not be read. */
 export function whyUnreadable(error: unknown): string {
-  switch (error instanceof Error && 'code' in error && error.code) {
+  switch (isError(error) && 'code' in error && error.code) {
     case 'ENOENT':
       return 'there is no such file'
     case 'EACCES':

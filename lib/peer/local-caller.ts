@@ -60,7 +60,8 @@ export class OwnCaller implements ControlCaller {
     if (own === undefined || (own.isCutOff && verb !== 'status')) return await relay.call(verb, params, head)
     const endMs = clock.now() + head.deadlineMs
     try {
-      return await own.control.call(verb, params, { ...head, who: own.node })
+      // Key writes make no events, so they need no requester.
+      return await own.control.call(verb, params, verb.startsWith('kv.') ? head : { ...head, who: own.node })
     } catch (error) {
       // The outcome is unknown: this peer stopped being a manager before the leader answered.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')

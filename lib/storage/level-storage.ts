@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { access, mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
-import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
+import { isError, isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { diskFull } from './disk-full.js'
 import { emptiedKey } from './emptied.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
@@ -193,7 +193,7 @@ async function makeDir(dir: string): Promise<void> {
 }
 
 function openError(dir: string, error: unknown): SkeinError {
-  const cause = error instanceof Error ? error.cause : undefined
+  const cause = isError(error) ? error.cause : undefined
   if (codeOf(cause) === 'LEVEL_LOCKED') {
     return new SkeinError(
       'ERR_SKEIN_DIR_IN_USE',
@@ -230,5 +230,5 @@ function corrupt(dir: string, cause: unknown): SkeinError {
 }
 
 function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
+  return isError(error) && 'code' in error ? error.code : undefined
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isError } from '../../base/errors.js'
 
 /**
  * Reads process information from Linux's /proc. On other systems the results are empty, and callers skip the work that depends on
@@ -97,7 +98,7 @@ async function pids(): Promise<number[]> {
 }
 
 function isNoSuchProcess(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'ESRCH'
+  return isError(error) && 'code' in error && error.code === 'ESRCH'
 }
 
 /** A zombie or dead process holds no resources except its pid. */

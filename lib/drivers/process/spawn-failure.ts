@@ -1,10 +1,11 @@
 /** Turns the bare error code of a failed spawn into a message with the cause and the remedy. */
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
+import { isError } from '../../base/errors.js'
 import { type ReadyCommand, tooLongFor } from './command.js'
 
 /** Keeps the error's `code`. */
 export function explained(error: unknown, command: ReadyCommand, env: Readonly<Record<string, string>>): unknown {
-  if (!(error instanceof Error) || !('code' in error)) return error
+  if (!isError(error) || !('code' in error)) return error
   const words = wordsFor(String(error.code), command, env)
   return words === undefined
     ? error

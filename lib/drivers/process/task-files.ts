@@ -3,7 +3,7 @@ import { accessSync, constants, lstatSync, mkdirSync, rmSync, statfsSync, writeF
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { messageOf } from '../../base/errors.js'
+import { isError, messageOf } from '../../base/errors.js'
 import type { Assigned } from '../driver.js'
 import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
 
@@ -92,7 +92,7 @@ export class TaskFiles {
 }
 
 function isFull(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
+  return isError(error) && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
 }
 
 function noRoom(root: string, files: readonly Uint8Array[]): string {
@@ -131,7 +131,7 @@ function makePrivate(dir: string): boolean {
 }
 
 function isReadOnly(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'EROFS'
+  return isError(error) && 'code' in error && error.code === 'EROFS'
 }
 
 function isOurs(dir: string): boolean {

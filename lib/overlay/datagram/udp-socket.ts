@@ -2,7 +2,7 @@ import { createSocket, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { isIP } from 'node:net'
-import { SkeinError } from '../../base/errors.js'
+import { isError, SkeinError } from '../../base/errors.js'
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import { foreignZone, parseListen } from '../transport/index.js'
 import type { DatagramReader, DatagramSocket } from './datagram-socket.js'
@@ -111,7 +111,7 @@ function plain(host: string): string {
 }
 
 function bindError(address: string, cause: unknown): SkeinError {
-  const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
+  const code = isError(cause) && 'code' in cause ? cause.code : undefined
   if (code === 'EADDRINUSE')
     return new SkeinError('ERR_SKEIN_PORT_IN_USE', `UDP ${address} is taken by another process`, { address }, { cause })
   const words = `listen: cannot receive datagrams on ${address} (${String(code)}); give an address of this machine`

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { SkeinError } from '../../base/errors.js'
+import { isError, SkeinError } from '../../base/errors.js'
 import type { Credentials } from '../../security/index.js'
 
 /**
@@ -120,7 +120,7 @@ export function evidenceOf(error: unknown): Evidence {
 }
 
 function systemCode(error: unknown): string | undefined {
-  if (!(error instanceof Error)) return undefined
+  if (!isError(error)) return undefined
   // A name with several addresses fails with one error per address; the last is the one that decided.
   const inner = error instanceof AggregateError ? systemCode(error.errors.at(-1)) : systemCode(error.cause)
   if (inner !== undefined) return inner

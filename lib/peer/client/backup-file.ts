@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isError, messageOf, SkeinError } from '../../base/errors.js'
 
 /**
  * Writes a backup atomically, readable only by its owner. An existing file stays until the new file is complete and synced.
@@ -43,7 +43,7 @@ async function targetOf(file: string): Promise<string> {
     const target = await realpath(file)
     if ((await stat(target)).isFile()) return target
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return file
+    if (isError(error) && 'code' in error && error.code === 'ENOENT') return file
     throw notWritten(file, error)
   }
   const words = `${file}: something else than a file has this name; give the backup a name of its own`

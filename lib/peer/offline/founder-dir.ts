@@ -3,7 +3,7 @@ import { access, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Founder } from '../../backup/index.js'
 import { assert } from '../../base/assert.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isError, isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
 import { releaseLevel } from '../../base/version.js'
 import { certificateFacts, writeFirstLog } from '../../manager/index.js'
@@ -100,7 +100,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
   try {
     return (await readdir(dir)).filter((name) => !notOurs.has(name)).sort()
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return []
+    if (isError(error) && 'code' in error && error.code === 'ENOENT') return []
     throw unusable({ path: dir }, error)
   }
 }

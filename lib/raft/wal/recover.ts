@@ -3,7 +3,7 @@
  * loses acknowledged state violates Raft's safety (thesis §3.8).
  */
 import { join } from 'node:path'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isError, messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull } from '../../storage/index.js'
 import { decodeRecordBody, type WalBatch } from './batch.js'
 import { readWhole, type WalFiles } from './files.js'
@@ -244,7 +244,7 @@ const afterLogFailure =
 
 /** Creates the error for a failed write, sync or read. */
 export function storageFailure(file: string, error: unknown, consequence = afterLogFailure): SkeinError<'ERR_SKEIN_STORAGE'> {
-  const syscall = error instanceof Error && 'syscall' in error && typeof error.syscall === 'string' ? error.syscall : undefined
+  const syscall = isError(error) && 'syscall' in error && typeof error.syscall === 'string' ? error.syscall : undefined
   return new SkeinError(
     'ERR_SKEIN_STORAGE',
     `${file}: ${messageOf(error)}. ${consequence}`,
@@ -258,7 +258,7 @@ const unusableCodes: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EROFS',
 
 /** Classifies a failure to open a directory as a full disk, an unusable directory or a storage error. */
 export function openFailure(dir: string, error: unknown): SkeinError {
-  const { code, path } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
+  const { code, path } = isError(error) ? (error as NodeJS.ErrnoException) : {}
   const full = diskFull(path ?? dir, error)
   if (full !== undefined) return full
   if (unusableCodes.has(code)) {
