@@ -186,12 +186,6 @@ export class TestEngine {
     if (this.#process !== undefined) await end(this.#process, signal)
   }
 
-  /** Makes the engine hang until the returned function is called. */
-  freeze(): () => void {
-    this.#process?.kill('SIGSTOP')
-    return () => void this.#process?.kill('SIGCONT')
-  }
-
   /** Imports an image with all of busybox's commands. */
   importBusybox(name = 'busybox:latest', options: ImageOptions = {}): Promise<void> {
     return this.#import(name, options, {})

@@ -191,6 +191,19 @@ t.test("a container is stopped with the signal of its spec, or else with its ima
   }
 })
 
+t.test("a container runs once its image's health check passes, and fails if it ends before that", async (t) => {
+  const Healthcheck = { Test: ['CMD-SHELL', 'test -e /tmp/well'], Interval: 5e8, StartPeriod: 6e11 }
+  const model = await docker.createContainer({ Image: 'busybox', Healthcheck })
+  await model.commit({ repo: 'checked' })
+  await model.remove()
+  await run('patient', { image: 'checked' }, 'starting')
+  t.match((await run('early', { image: 'checked', command: ['sh', '-c', 'exit 3'] }, 'failed')).why, /healthy/)
+  t.equal((await a.tasks.get('patient.1')).observed, 'starting')
+  await eventually('the file is made', async () => (await a.tasks.exec('patient.1', ['touch', '/tmp/well']).catch(() => 1)) === 0)
+  await eventually('it runs', async () => (await a.tasks.get('patient.1')).observed === 'running')
+  await a.services.remove('patient')
+})
+
 t.test('a privileged container runs only where the operator allows it', async (t) => {
   await run('refused', { container: { privileged: true } }, 'pending', a)
   await eventually('the scheduler explains', async () =>
@@ -205,7 +218,7 @@ t.test('a privileged container runs only where the operator allows it', async (t
 
 t.test('containers find each other by name and alias, on shared networks only', async (t) => {
   await a.networks.create({ name: 'front' })
-  await a.networks.create({ name: 'back', engine: { internal: true, subnet: '172.30.0.0/24' } })
+  await skein(['network', 'create', 'back', '--internal', '--subnet', '172.30.0.0/24'])
   await Promise.all([
     run('shop_db', { networks: ['back'], container: { aliases: { back: ['db'] } } }),
     run('shop_web', { networks: ['front', 'back'] }),

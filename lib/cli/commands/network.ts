@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { Network } from '../../api/types.js'
+import type { EngineNetwork } from '../../model/network.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
@@ -12,19 +13,37 @@ export function addNetworkCommands(program: Command, act: Act): void {
   const add = (usage: string, words: string): Command => addSharedOptions(network.command(usage).description(words))
   add('create <name>', 'make a network')
     .option('--label <key=value>', 'label of the network; may be repeated', pair)
+    .option('--internal', 'containers cannot reach the outside through it')
+    .option('--subnet <range>', 'addresses for its containers, such as 172.30.0.0/24 (default: a free range)')
+    .option('--opt <key=value>', "option of the engine's bridge driver; may be repeated", pair)
+    .option('--existing <name>', 'containers join this network, which each engine already has')
     .action(act(create))
   add('ls', 'list the networks').action(act(list))
   add('inspect <network>', 'everything about one network, as JSON').action(act(inspect))
   add('rm <network...>', 'remove networks that no service uses').action(act(remove))
 }
 
+interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {
+  readonly label?: Readonly<Record<string, string>>
+  readonly opt?: Readonly<Record<string, string>>
+}
+
 async function create(
   session: Session,
   name: string,
-  options: { readonly label?: Readonly<Record<string, string>> },
+  { label, internal, subnet, opt, existing }: CreateFlags,
 ): Promise<ExitCode> {
   const { networks } = await session.cluster()
-  const network = await networks.create({ name, ...(options.label && { labels: options.label }) }, session.call)
+  const engine = {
+    ...(internal && { internal }),
+    ...(subnet !== undefined && { subnet }),
+    ...(opt && { driverOptions: opt }),
+    ...(existing !== undefined && { existing }),
+  }
+  const network = await networks.create(
+    { name, ...(label && { labels: label }), ...(Object.keys(engine).length > 0 && { engine }) },
+    session.call,
+  )
   session.output.value(network, `${network.name} is made`, network.id)
   return exitCodes.done
 }
