@@ -90,15 +90,15 @@ async function countOn(engines: readonly TestEngine[], options: { all?: boolean 
   return (await Promise.all(engines.map(({ docker }) => docker.listContainers(options)))).flat().length
 }
 
-async function startOnce({ engines, create, remove }: Cluster, name: string): Promise<number> {
-  const seconds = await secondsUntilStarted(engines, replicas, () => create(name, replicas))
+async function startOnce({ engines, create, remove }: Cluster, name: string, network?: 'names'): Promise<number> {
+  const seconds = await secondsUntilStarted(engines, replicas, () => create(name, replicas, network))
   await eventually('all containers run', async () => (await countOn(engines)) === replicas)
   await remove(name)
   await eventually('all containers are gone', async () => (await countOn(engines, { all: true })) === 0)
   return seconds
 }
 
-async function startRow(): Promise<Row> {
+async function startRows(): Promise<readonly Row[]> {
   await using skein = await clusterOf(formSkein)
   await using swarm = await clusterOf(formSwarm)
   const [ours, theirs]: [number[], number[]] = [[], []]
@@ -107,7 +107,9 @@ async function startRow(): Promise<Row> {
     theirs.push(await startOnce(swarm, `run${run}`))
     process.stderr.write(`start: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
   }
-  return timesRival(figures.start, median(ours), median(theirs), 1, 'less')
+  const named = 'the same, with names for Swarm’s containers too (overlay network, one run) (s)'
+  const withNames = async () => [timesRival(named, median(ours), await startOnce(swarm, 'named', 'names'), 1, 'less')]
+  return [timesRival(figures.start, median(ours), median(theirs), 1, 'less'), ...(await rowsOrFault(named, withNames))]
 }
 
 /** Both sides lose their leader at the same moment. They mostly wait, so they do not disturb each other. */
@@ -124,7 +126,7 @@ async function failoverRow(fault: 'killed' | 'cut'): Promise<Row> {
 
 const rows: Row[] = []
 for (const name of chosen)
-  rows.push(...(await rowsOrFault(figures[name], async () => [await (name === 'start' ? startRow() : failoverRow(name))])))
+  rows.push(...(await rowsOrFault(figures[name], async () => (name === 'start' ? await startRows() : [await failoverRow(name)]))))
 print({ machine: before, rows }, format, [
   `Rival: Docker Swarm. Both sides have three managers and default settings, with all files on tmpfs. The start is the median of ${runs} runs. Each fault is made once, with ${failoverReplicas} replicas.`,
 ])

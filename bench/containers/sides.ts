@@ -6,7 +6,8 @@ import { upInLab } from '../../test/support/lab-peer.js'
 export type Engines = readonly [leader: TestEngine, second: TestEngine, third: TestEngine]
 
 export interface Side {
-  create(name: string, replicas: number): Promise<void>
+  /** Containers of skein always have names. Swarm gives names only on an overlay network, which `names` asks for. */
+  create(name: string, replicas: number, network?: 'names'): Promise<void>
   remove(name: string): Promise<void>
   /** Kills all of the first node's daemons. That node leads. */
   killLeader(): Promise<void>
@@ -48,10 +49,15 @@ export const formSwarm: Former = async ([leader, ...others], Image) => {
     'three managers are ready',
     async () => (await docker.listNodes()).filter((node) => node.Status?.State === 'ready' && node.ManagerStatus).length === 3,
   )
-  const TaskTemplate = { ContainerSpec: { Image, Args: command, StopSignal: 'SIGKILL' } }
+  await docker.createNetwork({ Name: 'names', Driver: 'overlay' })
+  const ContainerSpec = { Image, Args: command, StopSignal: 'SIGKILL' }
   return {
-    create: async (Name, Replicas) =>
-      void (await docker.createService({ Name, Mode: { Replicated: { Replicas } }, TaskTemplate })),
+    create: async (Name, Replicas, Target) =>
+      void (await docker.createService({
+        Name,
+        Mode: { Replicated: { Replicas } },
+        TaskTemplate: { ContainerSpec, Networks: Target ? [{ Target }] : [] },
+      })),
     remove: (name) => docker.getService(name).remove(),
     killLeader: () => leader.kill(),
     end: async () => {},

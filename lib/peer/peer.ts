@@ -57,7 +57,7 @@ import { RoleChange } from './role-change.js'
 import { callEngine, engineStoreHost } from './rpc/engine-calls.js'
 import { localLogs } from './rpc/local-logs.js'
 import { installHandlers } from './rpc/peer-handlers.js'
-import { taskAsker, taskHandler } from './rpc/task-access.js'
+import { taskAsker } from './rpc/task-access.js'
 import { SessionFinder } from './session/session-finder.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
@@ -384,11 +384,8 @@ class RunningPeer implements Peer {
   }
 
   async #listen(): Promise<void> {
-    this.#handlers.set(
-      'agent.task',
-      taskHandler(() => this.#agent),
-    )
     installHandlers(this.#handlers, {
+      agent: () => this.#agent,
       manager: () => this.#manager,
       managers: () => this.#managerAddresses(),
       pool: () => this.#thePool(),

@@ -1,7 +1,9 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
+
 import { Agent, get, type IncomingMessage } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
+import { inspect } from 'node:util'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -11,6 +13,8 @@ export { findEngineSocket } from './socket.js'
 export interface EngineVersion {
   readonly Version: string
   readonly ApiVersion: string
+  readonly Os?: string
+  readonly Arch?: string
   readonly MinAPIVersion?: string
 }
 
@@ -31,6 +35,8 @@ const oldestMinor = 41
 const newestMinor = 47
 /** A busy engine can take a minute to create a container. A longer deadline only delays the report of a hung engine. */
 const requestTimeoutMs = 120_000
+/** dockerode formats each request for its debug log, even if that is off. The agent would bring in every open socket. */
+const opaque = { [inspect.custom]: () => 'Agent' }
 const successes = { 101: true, 200: true, 201: true, 204: true, 304: true }
 
 /** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -58,9 +64,10 @@ export function ignoring(...statuses: readonly number[]): (error: unknown) => un
 export class Engine {
   readonly socket: string
   /** Connections are not reused: an engine that shuts down refuses new ones, but still answers on old ones. */
-  readonly #agent = new Agent({ keepAlive: false })
+  readonly #agent = Object.assign(new Agent({ keepAlive: false }), opaque)
   #api: string | undefined
   #client: { readonly api: string; readonly docker: Dockerode } | undefined
+  #version: EngineVersion | undefined
   #isClosed = false
 
   constructor(socket: string) {
@@ -71,7 +78,13 @@ export class Engine {
   async greet(timeoutMs: number): Promise<string> {
     const version = await this.read<EngineVersion>('/version', { timeoutMs })
     this.#api = negotiate(version)
+    this.#version = version
     return `Docker ${version.Version}, API ${this.#api}`
+  }
+
+  /** The answer to the last greeting. Asking again is costly, because the engine spawns processes for it. */
+  async version(signal: AbortSignal): Promise<EngineVersion> {
+    return this.#version ?? (await this.read<EngineVersion>('/version', { signal }))
   }
 
   /** A client for the negotiated version. @throws {SkeinError} ERR_SKEIN_NO_DRIVER if dockerode is not installed */

@@ -37,7 +37,6 @@ export class DockerStore implements EngineStore {
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
   readonly #pulls = new Map<string, SharedPull>()
-  #platform: { readonly Os: string; readonly Arch: string } | undefined
 
   readonly calls: EngineStore['calls'] = {
     findImage: async ({ image }, signal) => findImage(this.#engine(), image, signal),
@@ -75,8 +74,7 @@ export class DockerStore implements EngineStore {
           ? await this.#fetch(engine, image, platform, signal)
           : await findLocal(engine, localImage, signal)
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
-      this.#platform ??= await engine.read<Dockerode.DockerVersion>('/version', { signal })
-      const { Os, Arch } = this.#platform
+      const { Os, Arch } = await engine.version(signal)
       const wanted = platform ?? `${Os}/${Arch}`
       if (suits(ready.info, wanted)) return ready
       const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'

@@ -1,5 +1,7 @@
 /** A peer's RPC handlers, by method. Each handler validates its parameters. */
+
 import * as v from 'valibot'
+import type { Agent } from '../../agent/index.js'
 import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
 import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
 import { readParams, readStreamParams, streamVerbs, unknownOutcome, verbs } from '../../api/control.js'
@@ -17,6 +19,7 @@ import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { authorizeNode, type Identity, mustRenew, outdatedClient } from '../../security/index.js'
 import { installSessionHandlers } from '../session/session-handlers.js'
 import { read } from './read-parameters.js'
+import { taskHandler } from './task-access.js'
 
 export interface HandlerWorld {
   /** Undefined on a worker. */
@@ -31,6 +34,7 @@ export interface HandlerWorld {
   engine(request: unknown, signal: AbortSignal): Promise<unknown>
   /** Handles `join.meet` from a peer that holds a founding token. */
   meet(question: unknown): Promise<unknown>
+  agent(): Agent | undefined
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
 
@@ -112,6 +116,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   )
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
+  handlers.set('agent.task', taskHandler(world.agent))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)
     return world.localLogs(task, readStreamParams('logs', request), signal)
