@@ -13,6 +13,7 @@ const entries = {
   raft: 'lib/raft/index.ts',
   drivers: 'lib/drivers/index.ts',
   compose: 'lib/compose/index.ts',
+  'node-cron': 'lib/coordination/node-cron.ts',
   sim: 'lib/sim/index.ts',
   testing: 'lib/testing/index.ts',
   cli: 'lib/cli/main.ts',

@@ -30,6 +30,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'parseStack',
     'splitWords',
   ],
+  '../lib/coordination/node-cron.js': ['runCoordinator'],
   '../lib/testing/index.js': ['ManualClock', 'TestAuthority', 'testDriver', 'testStorage', 'testTransport'],
   '../lib/raft/index.js': [
     'APPEND_THREAD',

@@ -1,10 +1,13 @@
 // Locks, duties and schedules through the public API, over real links and disks.
+
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import cron from 'node-cron'
 import t from 'tap'
+import { runCoordinator } from '../../lib/coordination/node-cron.js'
 import { connect, type Peer, restoreBackup, type Turn, writeBackup } from '../../lib/index.js'
 import { recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
 import { eventually, freshDir, startPeer } from '../cluster/support.js'
@@ -68,6 +71,19 @@ await t.test('skein duty ls shows holders, fences and outcomes', async (t) => {
   t.match(table, /^tick +schedule .* UTC .*failed \S+ ago: disk full$/m)
   t.equal(JSON.parse(await skein('duty', 'ls', '--format', 'json')).items[1].holder.fence, String(lock.fence))
   t.match(await skein('duty', 'runs', 'tick'), /\.000Z .* failed: disk full/)
+})
+
+await t.test('node-cron runs each time of a distributed task once', async (t) => {
+  const [ran, skipped]: [number[], unknown[]] = [[], []]
+  for (const each of [b, worker, client]) {
+    const options = { name: 'backup', distributed: true, runCoordinator: runCoordinator(each) }
+    const task = cron.schedule('* * * * * *', ({ date }) => ran.push(date.getTime()), options)
+    task.on('execution:skipped', ({ reason }) => void skipped.push(reason))
+    t.teardown(() => task.destroy())
+  }
+  await eventually('three times', async () => ran.length >= 3 && skipped.length >= 6)
+  t.equal(new Set(ran).size, ran.length)
+  t.same([...new Set(skipped)], ['not-elected'])
 })
 
 await t.test('leader work moves when the leader stops, and locks survive', async (t) => {

@@ -1,0 +1,111 @@
+import t from 'tap'
+import { SimCluster } from './sim-cluster.js'
+
+async function held(network: 'up' | 'nat' = 'up') {
+  const cluster = await SimCluster.open()
+  const [a, b] = [cluster.start('a'), cluster.start('b')]
+  a.network = network
+  const lock = await cluster.settle(a.app.locks.acquire('x'))
+  await cluster.run(200)
+  const takeoverMs = async (): Promise<number> => {
+    const fromMs = cluster.nowMs
+    await cluster.settle(b.app.locks.acquire('x'))
+    return cluster.nowMs - fromMs
+  }
+  return { cluster, a, b, lock, takeoverMs }
+}
+
+t.test('renewals write nothing, and a process without locks has no lease and no timer', async (t) => {
+  const { cluster, lock } = await held()
+  const { log, clock, store } = cluster.harness
+  const entries = log.length
+  await cluster.run(40_000)
+  t.same([log.length, lock.signal.aborted], [entries, false])
+  await cluster.settle(lock.release())
+  await cluster.run(31_000)
+  t.same([store.view().leases.count('lease'), clock.pending], [0, 0])
+})
+
+t.test('a killed holder is replaced within a second, also if it restarts at once', async (t) => {
+  for (const restarts of [false, true]) {
+    const { cluster, a, takeoverMs } = await held()
+    a.kill()
+    if (restarts) void cluster.start('a').app.locks.acquire('y')
+    t.ok((await takeoverMs()) < 1_000)
+  }
+})
+
+t.test('a paused holder keeps its whole lease, and sees the abort before any timer runs', async (t) => {
+  const { a, lock, takeoverMs } = await held()
+  a.pause()
+  t.ok((await takeoverMs()) > 9_500)
+  t.throws(() => lock.signal.throwIfAborted(), { code: 'ERR_SKEIN_LEASE_LOST' })
+})
+
+t.test('refused dials do not count against a holder behind NAT', async (t) => {
+  const { a, takeoverMs } = await held('nat')
+  a.pause()
+  a.breakLink()
+  t.ok((await takeoverMs()) > 9_500)
+})
+
+t.test('a grant that its stream lost is sent again', async (t) => {
+  const { cluster, b, lock } = await held()
+  const waiting = b.app.locks.acquire('x')
+  await cluster.run(200)
+  b.network = 'cut'
+  void lock.release()
+  await cluster.run(200)
+  b.network = 'up'
+  t.ok((await cluster.settle(waiting)).fence > lock.fence)
+})
+
+t.test('a waiter that times out, aborts or stops leaves the queue', async (t) => {
+  const { cluster, a, b } = await held()
+  const timedOut = { code: 'ERR_SKEIN_TIMEOUT', message: /^lock x: .*raise waitMs/ }
+  for (const waitMs of [0, 300]) await t.rejects(cluster.settle(b.app.locks.acquire('x', { waitMs })), timedOut)
+  const cancel = new AbortController()
+  b.clock.after(5, () => cancel.abort())
+  await t.rejects(cluster.settle(b.app.locks.acquire('x', { signal: cancel.signal })), { code: 'ERR_SKEIN_ABORTED' })
+  await cluster.run(100)
+  t.same((await cluster.settle(a.app.locks.list())).items[0]?.waiting, [])
+  b.clock.after(100, () => void b.coordinator.stop())
+  await t.rejects(cluster.settle(b.app.locks.acquire('x')), { code: 'ERR_SKEIN_STOPPED' })
+})
+
+t.test('calls of one process get the lock in the order in which they were made', async (t) => {
+  const { cluster, b } = await held()
+  const order: number[] = []
+  const calls = Array.from({ length: 30 }, async (_, at) => {
+    await using _lock = await b.app.locks.acquire('y')
+    order.push(at)
+  })
+  await cluster.settle(Promise.all(calls))
+  t.same(order, [...calls.keys()])
+})
+
+t.test('a recovery ends the locks from before it', async (t) => {
+  const { cluster, lock } = await held()
+  const manager = { id: 'm', name: 'm', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 } as const
+  await cluster.harness.submit({ op: 'node.create', ...manager }, { op: 'cluster.recover', keep: 'm' })
+  await cluster.run(2_100)
+  t.ok(lock.signal.aborted)
+})
+
+t.test('bad input is refused with the name and the remedy', async (t) => {
+  const { cluster, a, b } = await held()
+  a.app.singleton('taken', () => undefined)
+  await cluster.run(100)
+  const cases: readonly [string, object, RegExp][] = [
+    ['', {}, /^lock: name: expected text of 1 to 256 bytes/],
+    ['a\0b', {}, /without control characters/],
+    ['é'.repeat(129), {}, /1 to 256 bytes/],
+    ['(leader)', {}, /reserved for onLeader/],
+    ['y', { leaseMs: 10 }, /^lock y: leaseMs: .*at least/],
+    ['y', { leaseMs: 600 }, /^lock y: leaseMs: .*use at least 1000/],
+    ['y', { waitMs: Number.NaN }, /^lock y: waitMs/],
+    ['y', { leasMs: 1 }, /did you mean leaseMs/],
+    ['taken', {}, /^lock taken: a singleton has this name; give/],
+  ]
+  for (const [name, o, message] of cases) await t.rejects(cluster.settle(b.app.locks.acquire(name, o)), { message })
+})
