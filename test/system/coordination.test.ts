@@ -91,11 +91,12 @@ await t.test('leader work moves when the leader stops, and locks survive', async
   await using lock = await worker.locks.acquire('kept', { leaseMs: 60_000 })
   const turns: Turn[] = []
   for (const peer of [a, b, c, worker]) {
-    peer.onLeader((turn) => {
+    const work = peer.onLeader((turn) => {
       t.ok(peer.leading, 'the role has already changed')
       t.ok(turns.every(({ signal, fence }) => signal.aborted && fence < turn.fence))
       turns.push(turn)
     })
+    t.teardown(() => work.stop())
   }
   const first = await eventually('leader work', async () => turns.at(-1))
   await [a, b, c].find(({ id }) => id === first.node)?.stop()

@@ -1,0 +1,97 @@
+/** What an app gets from an embedded peer. Options: --only locks,takeover,kv,idle --runs N --etcd PATH --format json. */
+import { setTimeout } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { connect } from '../lib/index.js'
+import { AppProcesses } from '../test/coordination/app-processes.js'
+import type { Commands } from './apps/app.js'
+import { type PutLoad, putsPerSecond } from './apps/loads.js'
+import { takeoverRows } from './apps/takeover.js'
+import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
+import { EtcdTarget } from './raft/etcd-target.js'
+import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival } from './report.js'
+
+const text = { type: 'string' } as const
+const { only, etcd = 'etcd', ...shared } = parseArgs({ options: { only: text, etcd: text, format: text, runs: text } }).values
+const { format, runs } = readArguments(
+  Object.entries(shared).flatMap(([name, value]) => [`--${name}`, value]),
+  3,
+)
+const program = new URL('./apps/app.js', import.meta.url)
+const rounded = (value: number): number => Math.round(value * 100) / 100
+
+async function lockRows(): Promise<readonly Row[]> {
+  await using cluster = new AppProcesses<Commands>(program)
+  await cluster.startManagers()
+  const [worker, leader] = [await cluster.add('worker'), await cluster.leader()]
+  const follower = cluster.apps.find((app) => app !== leader)!
+  const rows: Row[] = []
+  for (const [where, app] of Object.entries({ leader, follower, worker })) {
+    const timeMs = median(await app.call('locks', 200 * runs))
+    rows.push(atMost(`a free lock acquired and released on a ${where}, p50 ms`, rounded(timeMs), 5, 'ms'))
+  }
+  return rows
+}
+
+async function kvRows(): Promise<readonly Row[]> {
+  if (etcdVersion(etcd) === undefined) return [skipped('kv puts/s', '≥ 1× rival', 'no etcd; install it or pass --etcd PATH')]
+  await using cluster = new AppProcesses<Commands>(program)
+  await cluster.startManagers()
+  const leader = await cluster.leader()
+  await using client = await connect((await leader.call('invite', 'worker')).replace(/@.*/, `@${await leader.call('address')}`))
+  const rival = await EtcdCluster.start(etcd)
+  try {
+    const { host, port } = (await rival.leader()).address
+    const target = await EtcdTarget.connect(host, port)
+    const etcdPut = (key: string, value: Uint8Array) =>
+      new Promise((resolve, reject) =>
+        target.put(key, value, (ok) => (ok ? resolve(ok) : reject(new Error('etcd refused a put')))),
+      )
+    const round = async (load: PutLoad) => ({
+      embedded: await leader.call('puts', load),
+      remote: await putsPerSecond((key, value) => client.kv.put(key, value), load),
+      etcd: await putsPerSecond(etcdPut, load),
+    })
+    await round({ clients: 16, forMs: 2_000 }) // warm-up
+    const rows: Row[] = []
+    for (const clients of [1, 16, 64]) {
+      const rounds: Awaited<ReturnType<typeof round>>[] = []
+      while (rounds.length < runs) rounds.push(await round({ clients, forMs: 800 }))
+      const rate = (side: 'embedded' | 'remote' | 'etcd'): number => Math.round(median(rounds.map((each) => each[side])))
+      rows.push(
+        timesRival(`kv puts/s, ${clients} clients in the leader's process`, rate('embedded'), rate('etcd'), 1, 'more'),
+        timesRival(`kv puts/s, ${clients} clients over connect()`, rate('remote'), rate('etcd'), 1, 'more'),
+      )
+    }
+    return rows
+  } finally {
+    await rival.stop()
+  }
+}
+
+async function idleRows(): Promise<readonly Row[]> {
+  await using cluster = new AppProcesses<Commands>(program)
+  await cluster.startManagers()
+  const [embedding, alone] = [await cluster.add('worker'), await cluster.fork(null)]
+  const extra = async () => {
+    const [ours, bare] = await Promise.all([embedding.call('usage'), alone.call('usage')])
+    return { cpuMs: ours.cpuMs - bare.cpuMs, megabytes: ours.megabytes - bare.megabytes }
+  }
+  await setTimeout(11_000) // V8 collects the garbage of the start after about 8 s
+  const [before, forMs] = [await extra(), 4_000 * runs]
+  await setTimeout(forMs)
+  const after = await extra()
+  return [
+    atMost('an idle worker beyond the app alone, % of a core', rounded((100 * (after.cpuMs - before.cpuMs)) / forMs), 0.5, '%'),
+    atMost('an idle worker beyond the app alone, resident MB', rounded(after.megabytes), 40, 'MB'),
+  ]
+}
+
+const parts = new Map(Object.entries({ locks: lockRows, takeover: () => takeoverRows(runs), kv: kvRows, idle: idleRows }))
+const chosen = only?.split(',') ?? [...parts.keys()]
+if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
+const report = { machine: machine(), rows: [] as Row[] }
+for (const name of chosen) report.rows.push(...(await rowsOrFault(name, parts.get(name)!)))
+print(report, format, [
+  'Three managers with directories and default timing. The rival is a three-member etcd, called over gRPC at its leader.',
+])
+process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

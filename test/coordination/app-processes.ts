@@ -1,0 +1,104 @@
+// Starts app processes, calls their commands, and collects their history.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Status } from '../../lib/index.js'
+import { eventually, freePorts } from '../cluster/support.js'
+import type { Act } from './history.js'
+
+type Callable = Record<string, (argument: never) => unknown>
+
+export class App<Commands extends Callable> {
+  id = ''
+  readonly #fork: () => ChildProcess
+  #child!: ChildProcess
+  #closed!: Promise<unknown>
+
+  constructor(forkChild: () => ChildProcess) {
+    this.#fork = forkChild
+  }
+
+  /** Also restarts the app after `kill`. */
+  async start(): Promise<void> {
+    this.#child = this.#fork()
+    this.#closed = once(this.#child, 'close')
+    this.id = await this.#answer()
+  }
+
+  /** One call at a time. */
+  call<Name extends keyof Commands>(
+    name: Name,
+    argument?: Parameters<Commands[Name]>[0],
+  ): Promise<Awaited<ReturnType<Commands[Name]>>> {
+    this.#child.send([name, argument])
+    return this.#answer()
+  }
+
+  signal(name: NodeJS.Signals): void {
+    this.#child.kill(name)
+  }
+
+  async kill(): Promise<void> {
+    this.signal('SIGKILL')
+    await this.#closed
+  }
+
+  async #answer<T>(): Promise<T> {
+    const died = this.#closed.then(() => Promise.reject(new Error('the app process ended')))
+    const [[answer]] = await Promise.race([once(this.#child, 'message'), died])
+    return answer
+  }
+}
+
+/** The program takes its peer's options as JSON, and has at least the commands `status` and `invite`. */
+export class AppProcesses<Commands extends Callable> implements AsyncDisposable {
+  readonly apps: App<Commands>[] = []
+  readonly history: Act[] = []
+  readonly #program: URL
+  readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
+
+  constructor(program = new URL('./peer-process.js', import.meta.url)) {
+    this.#program = program
+  }
+
+  async startManagers(): Promise<void> {
+    for (let count = 0; count < 3; count++) await this.add('manager')
+    await this.leader()
+  }
+
+  async add(role: 'manager' | 'worker'): Promise<App<Commands>> {
+    const [port] = await freePorts(1)
+    const invitation = await this.apps[0]?.call('invite', role as never)
+    return await this.fork({ dir: join(this.#dir, String(this.apps.length)), listen: `127.0.0.1:${port}`, join: invitation })
+  }
+
+  async fork(options: object | null): Promise<App<Commands>> {
+    const app = new App<Commands>(() => {
+      const child = fork(this.#program, [JSON.stringify(options)], { execArgv: [], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+      createInterface({ input: child.stdout! }).on('line', (line) => this.history.push(JSON.parse(line)))
+      return child
+    })
+    this.apps.push(app)
+    await app.start()
+    return app
+  }
+
+  /** Waits until the leader reaches all three voters. */
+  leader(): Promise<App<Commands>> {
+    return eventually('a leader of three voters', async () => {
+      for (const app of this.apps.slice(0, 3)) {
+        const { leading, quorum } = (await app.call('status')) as Status
+        if (leading && quorum.reachable === 3) return app
+      }
+      return undefined
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.apps.map((app) => app.kill()))
+    rmSync(this.#dir, { recursive: true, force: true })
+  }
+}

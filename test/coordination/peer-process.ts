@@ -1,0 +1,53 @@
+// An app with an embedded peer. Its parent calls `commands` over IPC, and reads its history from stdout.
+import { writeSync } from 'node:fs'
+import { silentLogger } from '../../lib/base/logger.js'
+import type { Turn } from '../../lib/index.js'
+import { UdpSocket } from '../../lib/overlay/datagram/index.js'
+import { tcpTriage } from '../../lib/overlay/swim/index.js'
+import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { createPeerOver } from '../../lib/peer/peer.js'
+import { type Act, runWorkload } from './history.js'
+
+process.on('disconnect', () => process.exit())
+const faults = new LinkFaults()
+let wallShiftMs = 0
+const network = {
+  clock: { ...systemClock, wallMs: () => Date.now() + wallShiftMs },
+  transport: faults.over(new WsTransport({ clock: systemClock })),
+  datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
+  triage: faults.trying(tcpTriage(systemClock), systemClock),
+}
+const peer = await createPeerOver(network, { ...JSON.parse(process.argv[2]!), logger: silentLogger })
+const stopped = new AbortController()
+// The write is synchronous, so a kill loses nothing. All processes of a machine share the monotonic clock.
+const record = (act: Act): void => void writeSync(1, `${JSON.stringify(act)}\n`)
+
+const commands = {
+  status: () => peer.status(),
+  invite: (role: 'manager' | 'worker') => peer.invite(role),
+  cut: () => faults.set(everybody, 'silent'),
+  heal: () => faults.heal(everybody),
+  shiftClock(byMs: number) {
+    wallShiftMs = byMs
+  },
+  compete: (leaseMs: number) =>
+    void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record }),
+  /** Records when the work begins. */
+  offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {
+    const work = ({ node, fence }: Turn) => record({ type: 'begin', name, node, fence: Number(fence), atMs: systemClock.now() })
+    if (name === 'leader') peer.onLeader(work, { leaseMs })
+    else peer.singleton(name, work, { leaseMs })
+  },
+  stop() {
+    stopped.abort()
+    return peer.stop()
+  },
+}
+
+export type Commands = typeof commands
+
+process.on('message', ([name, argument]: [keyof Commands, never]) => {
+  void Promise.resolve(commands[name](argument)).then((answer) => process.send?.([answer]))
+})
+process.send?.([peer.id])

@@ -1,0 +1,67 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { connect, makeFoundingToken } from '../../lib/index.js'
+import { eventually, freePorts, freshDir, type Teardown } from '../cluster/support.js'
+
+t.setTimeout(240_000)
+
+function start(t: Teardown, file: string, cwd: string, env: Record<string, string> = {}) {
+  const path = fileURLToPath(new URL(`../../../examples/${file}`, import.meta.url))
+  const child = spawn(process.execPath, [path], { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'inherit'] })
+  const exitCode = once(child, 'close').then(([code]) => code as number | null)
+  const end = (signal: NodeJS.Signals) => {
+    child.kill(signal)
+    return exitCode
+  }
+  const app = { text: '', exitCode, end }
+  child.stdout.on('data', (data) => {
+    app.text += data
+  })
+  t.teardown(() => end('SIGKILL'))
+  return app
+}
+
+t.test('express-app: one of three processes polls, and another takes over after a kill', async (t) => {
+  const [dir, ports] = [freshDir(t), await freePorts(6)]
+  const addresses = ports.slice(3).map((port) => `127.0.0.1:${port}`)
+  const SKEIN_JOIN = `skein://${makeFoundingToken()}@${addresses.join(',')}`
+  const apps = addresses.map((SKEIN_LISTEN, at) =>
+    start(t, 'express-app/app.mjs', dir, { NAME: `app${at}`, PORT: String(ports[at]), SKEIN_LISTEN, SKEIN_JOIN }),
+  )
+  const leader = await eventually('all show the same leader, which polls', async () => {
+    const pages = await Promise.all(ports.slice(0, 3).map(async (port) => (await fetch(`http://127.0.0.1:${port}`)).json()))
+    const [name, ...others] = new Set(pages.map((page) => (page as { leader: string }).leader))
+    return others.length === 0 ? apps.find(({ text }) => text.includes(`${name} polls`)) : undefined
+  })
+  for (const mail of ['before', 'after']) {
+    writeFileSync(join(dir, 'mailbox/new', mail), 'hello')
+    await eventually(mail, async () => apps.some(({ text }) => text.includes(`handled ${mail}`)))
+    await leader.end('SIGKILL')
+  }
+  t.same(await Promise.all(apps.filter((app) => app !== leader).map((app) => app.end('SIGTERM'))), [0, 0])
+  t.same(apps.flatMap(({ text }) => text.match(/handled \w+/g) ?? []).sort(), ['handled after', 'handled before'])
+})
+
+t.test('nightly-report: each report is written once, also across a handover', async (t) => {
+  const [dir, SCHEDULE] = [freshDir(t), '* * * * * *']
+  const first = start(t, 'nightly-report/report.mjs', dir, { SCHEDULE })
+  const SKEIN_JOIN = await eventually('the join string', async () => /SKEIN_JOIN=(\S+)\n/.exec(first.text)?.[1])
+  const others = ['second', 'third'].map((NAME) => start(t, 'nightly-report/report.mjs', dir, { SCHEDULE, SKEIN_JOIN, NAME }))
+  await using client = await connect(SKEIN_JOIN)
+  await eventually('three voters', async () => (await client.clusterStatus()).quorum.voters === 3 && first.text.includes('wrote'))
+  t.equal(await first.end('SIGTERM'), 0)
+  await eventually('another writer', async () => others.some(({ text }) => text.includes('wrote')))
+  const files = [first, ...others].flatMap(({ text }) => text.match(/reports\/\S+/g) ?? [])
+  t.equal(new Set(files).size, files.length)
+  t.match(readFileSync(join(dir, files[0]!), 'utf8'), /^first \w+$/m)
+})
+
+t.test('invoice-lock: SQLite refuses the old fence', async (t) => {
+  const main = start(t, 'invoice-lock/main.mjs', freshDir(t))
+  t.equal(await main.exitCode, 0)
+  t.match(main.text, /accepted total 200\n.*refused total 100\nthe total is 200\n$/)
+})

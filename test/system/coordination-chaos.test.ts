@@ -1,0 +1,54 @@
+// Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
+import t from 'tap'
+import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { eventually } from '../cluster/support.js'
+import { type App, AppProcesses } from '../coordination/app-processes.js'
+import { idleSince, violations } from '../coordination/history.js'
+import type { Commands } from '../coordination/peer-process.js'
+
+const leaseMs = 2_000
+const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)
+t.setTimeout(rounds * 300_000)
+
+t.test('holders never overlap and no time starts twice', { timeout: rounds * 300_000 }, async (t) => {
+  await using cluster = new AppProcesses<Commands>()
+  const { apps, history } = cluster
+  await cluster.startManagers()
+  await cluster.add('worker')
+  const allWorkRuns = async (after: string, without?: App<Commands>): Promise<void> => {
+    const sinceMs = systemClock.now()
+    await eventually(`all work runs after ${after}`, async () => {
+      const idle = idleSince(
+        history.filter(({ node }) => node !== without?.id),
+        sinceMs,
+      )
+      if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
+      return true
+    })
+  }
+  const faults: Record<string, readonly [(app: App<Commands>) => unknown, (app: App<Commands>) => unknown]> = {
+    kill: [(app) => app.kill(), (app) => app.start().then(() => app.call('compete', leaseMs))],
+    pause: [(app) => app.signal('SIGSTOP'), (app) => app.signal('SIGCONT')],
+    cut: [(app) => app.call('cut'), (app) => app.call('heal')],
+  }
+  for (const app of apps) await app.call('compete', leaseMs)
+  await allWorkRuns('the start')
+  for (let round = 0; round < rounds; round++) {
+    for (const [fault, [inject, repair]] of Object.entries(faults)) {
+      for (const duty of ['leader', 'run-once']) {
+        const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
+        const victim = apps.find(({ id }) => id === holder?.node)!
+        await inject(victim)
+        await allWorkRuns(`a ${fault} of the holder of ${duty}`, victim)
+        await repair(victim)
+        await cluster.leader()
+      }
+    }
+    const leader = await cluster.leader()
+    for (const byMs of [-2_000, 120_000, 0]) {
+      await leader.call('shiftClock', byMs)
+      await allWorkRuns(`a clock shift to ${byMs} ms`)
+    }
+  }
+  t.same(violations(history), [])
+})
