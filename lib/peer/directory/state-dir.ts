@@ -153,18 +153,20 @@ export async function removeRaftDir(dir: StateDir): Promise<void> {
 /** Replaces Node's recursive mkdir, which loops forever if mkdir gives ENOENT under an existing parent (as in /proc). */
 async function makeDirectories(path: string): Promise<void> {
   try {
+    await makeDirectory(path)
+  } catch (error) {
+    const parent = dirname(path)
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || parent === path) throw error
+    await makeDirectories(parent) // another peer may have created the parent meanwhile
+    await makeDirectory(path)
+  }
+}
+
+async function makeDirectory(path: string): Promise<void> {
+  try {
     await mkdir(path, { mode: 0o700 })
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'EEXIST' && (await stat(path)).isDirectory()) return
-    const parent = dirname(path)
-    const parentIsThere = await stat(parent).then(
-      () => true,
-      () => false, // creating the parent reports the actual error
-    )
-    if (code !== 'ENOENT' || parentIsThere) throw error
-    await makeDirectories(parent)
-    await makeDirectories(path)
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST' || !(await stat(path)).isDirectory()) throw error
   }
 }
 
