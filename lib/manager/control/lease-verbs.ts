@@ -1,9 +1,10 @@
 /** The verbs of leases, claims and runs. */
 import type { CallHead } from '../../api/control.js'
 import type { LeaseVerbs } from '../../api/lease-verbs.js'
+import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { pause } from '../../base/pause.js'
 import { type LeaseChange, leaseId, type Run } from '../../model/lease.js'
+import { afterFairly } from '../../overlay/transport/index.js'
 import { leaseEnded } from '../../store/apply-lease.js'
 import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from '../leases/lease-keeper.js'
 import { presentDuties } from '../leases/present-duties.js'
@@ -74,9 +75,10 @@ export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>
 async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string): Promise<string> {
   const address = store.view().node(node)?.address ?? ''
   if (address === '') return ''
-  const done = new AbortController()
-  const finding = await Promise.race([dial(address), pause(clock, dialWithinMs, done.signal)])
-  done.abort()
+  const late = deferred()
+  const cancel = afterFairly(clock, dialWithinMs, late.resolve)
+  const finding = await Promise.race([dial(address), late.promise])
+  cancel()
   return finding === 'accepting' ? address : ''
 }
 
