@@ -6,10 +6,7 @@ import type { Service, Task } from './types.js'
  * Ends a wait early if a slot cannot start for a reason that only the user can remove, such as a missing image. A slot returns to
  * a node that rejected it only when no other node is left, so the second rejection there is final. Pure.
  */
-export function lastingRejectionOf(
-  { name, specVersion, running, desired }: Service,
-  tasks: readonly Task[],
-): SkeinError | undefined {
+export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Task[]): SkeinError | undefined {
   const current = tasks.filter((task) => task.specVersion === specVersion && task.desired !== 'remove')
   const started = new Set(
     current.filter(({ observed }) => ['starting', 'running', 'complete'].includes(observed)).map(({ slot }) => slot),
@@ -19,10 +16,8 @@ export function lastingRejectionOf(
     if (task.observed !== 'rejected' || started.has(task.slot) || !lastingRejection.test(task.why)) continue
     const place = `${task.slot} ${task.node}`
     if (seen.has(place))
-      return new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
-        service: name,
-        running,
-        desired,
+      return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
+        task: task.id,
       })
     seen.add(place)
   }

@@ -122,4 +122,4 @@ export class Engines {
 }
 
 /** How long an engine may take to look something up. A hanging engine delays a deploy by this much. */
-export const lookUpMs = 2_500
+export const lookUpMs = 4_000

@@ -39,8 +39,14 @@ export async function pinImage(world: ImageWorld, spec: ServiceSpec, deadlineMs:
   const answer = offer === 'homemade' && !namesRegistry ? undefined : await askRegistry(world, image, found[0]?.node, withinMs)
   const was = store.view().serviceByName(spec.name)?.spec.task
   const pin = choosePin(image, answer, holdings, was)
-  if (pin === undefined && answer !== undefined && answer.type !== 'found' && was !== undefined && isPinned(was)) {
-    const why = refusalWords(registry, answer, store.view().registry(registry))
+  if (
+    pin === undefined &&
+    answer?.type !== 'found' &&
+    (answer !== undefined || asked.length > 0) &&
+    was !== undefined &&
+    isPinned(was)
+  ) {
+    const why = answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
   }
   return { ...spec, task: { ...task, ...pin } }
