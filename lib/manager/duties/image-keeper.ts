@@ -14,7 +14,8 @@ const pruneWithinMs = 120_000
 function neededImages(view: View): readonly string[] {
   const needed = new Set<string>()
   for (const service of view.services()) {
-    for (const spec of [service.spec, service.previous]) {
+    const kept = (service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion))
+    for (const spec of [service.spec, service.previous, ...kept]) {
       const { image = '', localImage } = spec?.task ?? {}
       for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
     }
