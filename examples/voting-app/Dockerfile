@@ -1,0 +1,7 @@
+ARG BASE=node:22-alpine
+FROM ${BASE}
+ARG SERVICE
+WORKDIR /app
+COPY serve.mjs ./
+COPY ${SERVICE}.mjs main.mjs
+CMD ["node", "main.mjs"]

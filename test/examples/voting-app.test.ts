@@ -1,0 +1,106 @@
+/** The voting app on two machines with engines, driven by the command line. The manager has no engine. */
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { createPeer } from '../../lib/index.js'
+import { enterLab, eventually, type TestEngine } from '../support/engine.js'
+
+const lab = await enterLab()
+t.setTimeout(600_000)
+const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const cwd = fileURLToPath(new URL('../../../examples/voting-app', import.meta.url))
+const [first, second, registry] = await Promise.all([
+  lab.addMachine().startEngine(),
+  lab.addMachine().startEngine(),
+  lab.startRegistry({ user: 'ci', password: 'secret' }),
+])
+const base = 'node:22-alpine'
+await first.importNode(base)
+// Both machines get the very same base image, as they would from Docker Hub.
+await once((await second.docker.loadImage(await first.docker.getImage(base).get())).resume(), 'end')
+const dir = lab.dir()
+const manager = await createPeer({ dir, listen: `${lab.here.address}:0` })
+t.teardown(() => manager.stop())
+await manager.registries.login({ registry: registry.address, username: 'ci', password: 'secret' })
+
+async function skein(line: string, variables = {}): Promise<string> {
+  const env = { PATH: process.env.PATH, REGISTRY: registry.address, ...variables }
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [main, '--dir', dir, ...line.split(' ')], { cwd, env })
+  return stdout + stderr
+}
+
+async function up(name: string, { machine, socket, dir: home }: TestEngine) {
+  const where = ['--name', name, '--dir', `${home}/peer`, '--listen', `${machine.address}:7000`, '--docker', socket]
+  const child = machine.spawn(process.execPath, [main, 'up', ...where, '--join', await manager.invite('worker')], {
+    stdio: 'ignore',
+  })
+  child.unref()
+  await eventually(`${name} is ready`, async () =>
+    (await manager.nodes.list()).items.some((node) => node.name === name && node.state === 'ready'),
+  )
+  return child
+}
+
+/** Waits until the page shows the words, and returns the page. */
+function page({ machine }: TestEngine, path: string, words: string, method = 'GET'): Promise<string> {
+  return eventually(`${path} shows ${words}`, async () => {
+    const text = await fetch(`http://${machine.address}${path}`, { method })
+      .then((response) => response.text())
+      .catch(() => '')
+    return text.includes(words) && text
+  })
+}
+
+async function vote(engine: TestEngine, option: string): Promise<string> {
+  await page(engine, `:8080/?option=${option}`, 'You voted', 'POST')
+  return await page(engine, ':8081/', `${option}: `)
+}
+
+async function running() {
+  return (await manager.tasks.list()).items.filter(({ observed, away }) => observed === 'running' && !away)
+}
+
+t.test(
+  'the app is built, survives its node, is updated and rolled back, and leaves nothing behind',
+  { timeout: 600_000 },
+  async (t) => {
+    const victim = await up('first', first)
+    await skein('stack deploy -c compose.yaml voting')
+    await up('second', second)
+    t.match(await vote(first, 'Tea'), '<li>Tea: ')
+    const images = (await running()).map(({ image }) => image)
+    t.equal(new Set(images.filter((image) => image?.includes('@sha256:'))).size, 5)
+
+    victim.kill('SIGKILL')
+    await first.kill()
+    await eventually(
+      'all tasks moved',
+      async () => (await running()).filter(({ nodeName }) => nodeName === 'second').length === 6,
+    )
+    t.match(await vote(second, 'Coffee'), '<li>Coffee: ')
+    t.same(
+      (await running()).map(({ image }) => image),
+      images,
+      'the second node runs the same digests',
+    )
+
+    await skein('stack deploy -c compose.yaml voting', { OPTIONS: 'Hills,Sea' })
+    t.match(await page(second, ':8080/', '<h1>'), 'Hills or Sea')
+    await skein('service rollback voting_vote')
+    t.match(await page(second, ':8080/', '<h1>'), 'Tea or Coffee')
+
+    await skein('stack rm voting')
+    await first.start()
+    await up('first', first)
+    for (const engine of [first, second]) {
+      const left = async () => [
+        ...(await engine.leftovers()),
+        ...(await engine.docker.listImages()).map(({ RepoTags }) => String(RepoTags)),
+      ]
+      await eventually('the engine is clean', async () => (await left()).length <= 1).catch(() => undefined) // reported below
+      t.same(await left(), [base])
+    }
+  },
+)
