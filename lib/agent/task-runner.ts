@@ -10,7 +10,7 @@ import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { changesHealth, effectiveHealth, failingWords } from '../model/health.js'
-import { type DesiredState, isTerminal } from '../model/task.js'
+import { type DesiredState, isTerminal, neverStartedMessage } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
@@ -370,7 +370,7 @@ export class TaskRunner {
       return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })
     }
     if (stuck !== undefined) return this.#learned({ type: 'stopped', why: stuck })
-    const end = stopped.type === 'gone' ? stopped.end : { why: 'stopped before it started' }
+    const end = stopped.type === 'gone' ? stopped.end : { why: neverStartedMessage }
     return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { why: localReason }) })
   }
 

@@ -106,6 +106,9 @@ export const restartedMessage = 'the peer restarted'
 /** The prefix of the message for a running task whose replacement fits on no node. */
 export const notReplacedWords = 'not replaced by the new version'
 
+/** The message of a task that was stopped while its driver still prepared it. */
+export const neverStartedMessage = 'stopped before it started'
+
 /** The message of a task that was stopped because its peer shut down. */
 export const stoppedMessage = 'the peer stopped'
 

@@ -10,7 +10,7 @@ export interface VolumeBinding {
   readonly node: string | undefined
   /** Identifies the node once its id is gone: after a restore, or when the machine has joined again. */
   readonly nodeName: string
-  /** False until a task has started with the volume. Until then, a task that the node rejects releases the binding. */
+  /** False until a task has started with the volume. Until then, a task that ends unprepared releases the binding. */
   readonly hasData: boolean
 }
 

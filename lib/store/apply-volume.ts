@@ -1,7 +1,7 @@
 /** Binds volumes to nodes. A binding is written by the command that assigns the task, so two nodes never get one volume. Pure. */
 import type { Op } from '../model/command.js'
 import type { Node } from '../model/node.js'
-import { isTerminal, type Task, wasDisplaced } from '../model/task.js'
+import { isTerminal, neverStartedMessage, type Task, wasDisplaced } from '../model/task.js'
 import type { Draft } from './draft.js'
 import { boundVolumesOfTask, homeOf } from './volume-queries.js'
 
@@ -26,12 +26,13 @@ const mayHaveRun = new Set<Task['observed']>(['starting', 'running', 'complete',
 /** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
 export function settleVolumes(draft: Draft, task: Task): void {
   const { tables } = draft
+  const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : task.message === neverStartedMessage
   for (const name of boundVolumesOfTask(tables, task)) {
     const binding = tables.volume(name)
     if (binding === undefined || binding.hasData || task.node === undefined || binding.node !== task.node) continue
-    if (mayHaveRun.has(task.observed) || wasDisplaced(task)) {
+    if (!neverRan && (mayHaveRun.has(task.observed) || wasDisplaced(task))) {
       draft.write({ kind: 'volume', key: name, record: { ...binding, hasData: true } })
-    } else if (task.observed === 'rejected') {
+    } else if (neverRan) {
       const usesIt = (other: Task): boolean => !isTerminal(other.observed) && boundVolumesOfTask(tables, other).includes(name)
       if (![...tables.tasksOfNode(task.node)].some(usesIt)) draft.write({ kind: 'volume', key: name, record: undefined })
     }

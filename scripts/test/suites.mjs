@@ -70,6 +70,8 @@ const simulations = [
 
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
+  'examples/voting-app',
+  'system/images',
   'overlay/namespaces',
   'cluster/founding',
   'cluster/security',

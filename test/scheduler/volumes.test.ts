@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { keptRows } from '../../lib/backup/kept-rows.js'
 import type { VolumeMount } from '../../lib/model/mount.js'
-import type { Task } from '../../lib/model/task.js'
+import { neverStartedMessage, type Task } from '../../lib/model/task.js'
 import { planPlacement, reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { boundVolumesOfTask } from '../../lib/store/volume-queries.js'
@@ -75,6 +75,14 @@ t.test('a node that rejects the first task does not keep the empty volume', asyn
   cluster.observe(task, 'rejected')
   cluster.settleWithin()
   t.not(cluster.running(db)[0]?.node ?? task.node, task.node)
+})
+
+t.test('a task that is stopped before it is prepared leaves no binding', async (t) => {
+  const { cluster } = clusterOfThree()
+  const db = cluster.service('db', shape(1, ['data']))
+  cluster.plan()
+  cluster.observe(cluster.tasks(db)[0] as Task, 'shutdown', neverStartedMessage)
+  t.same([...cluster.tables.volumes()], [])
 })
 
 t.test('an update that excludes the volume’s node leaves the old task running', async (t) => {
