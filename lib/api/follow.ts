@@ -10,7 +10,7 @@ import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
 import { notConvergedText, type Outlook, outlookOfEnds, outlookOfService, restsText, trialLeftMs, trialMs } from './outlook.js'
-import { isJobAtWork, jobFailure, outlookInMode } from './outlook-modes.js'
+import { isAtWork, outlookInMode } from './outlook-modes.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from './read-tasks.js'
 import { failureOf, outlookInRollout } from './rollout-end.js'
 import type { Change, Followed, FollowOptions, Goal, Progress, Service, Task } from './types.js'
@@ -229,7 +229,7 @@ class GoalTracker {
     const ownMs = this.#monitorMs ?? (policyMs === undefined && shortMs < trialMs ? shortMs : undefined)
     const outlook = outlookInRollout(service, outlookInMode(service, items, outlookOfService), ownMs)
     if (isUnderWay(service.rollout) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
-    if (isJobAtWork(service, items)) this.#advancedMs = this.#clock.now()
+    if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const { exhausted, progress } = outlook
     return {
       outlook,
@@ -239,7 +239,6 @@ class GoalTracker {
       monitorMs: ownMs ?? Math.min(policyMs ?? trialMs, trialMs),
       failure:
         (await failureOf(this.#caller, service, items, { awaited, exhausted })) ??
-        jobFailure(service) ??
         (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, items)),
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),

@@ -1,5 +1,4 @@
 /** What "converged" means for jobs and global services. Pure. */
-import { SkeinError } from '../base/errors.js'
 import type { Outlook } from './outlook.js'
 import type { Service, Task } from './types.js'
 
@@ -24,16 +23,13 @@ export function outlookInMode(
   }
 }
 
-/** A job may work, or wait for a dependency that works, for any length of time. Only the caller's timeout ends that wait. */
-export function isJobAtWork({ job, why }: Service, tasks: readonly Task[]): boolean {
-  if (job?.state !== 'running') return false
-  return why?.endsWith('to complete') === true || tasks.some(({ observed, away }) => observed === 'running' && !away)
-}
-
-/** The error of a job that failed without a failed task of its own, because a dependency failed. */
-export function jobFailure({ name, job, why, spec }: Service): SkeinError | undefined {
-  if (job?.state !== 'failed' || spec.mode?.schedule !== undefined) return undefined
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${name}: ${why}`, { what: 'dependency' })
+/** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
+export function isAtWork({ job, gate, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
+  if (gate !== undefined) return gate.state === 'waiting'
+  const states = new Set(tasks.filter((task) => task.specVersion === specVersion && !task.away).map(({ observed }) => observed))
+  if (job !== undefined) return states.has('running') || states.has('starting')
+  // The task's node ends a start that never becomes healthy.
+  return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined
 }
 
 function runsOnPausedNode({ suspended, observed, desired, away }: Task): boolean {

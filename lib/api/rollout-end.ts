@@ -35,6 +35,8 @@ export async function failureOf(
   const setback = setbackOf(service, awaited)
   if (setback === 'superseded') return supersededError(service, awaited ?? 0)
   if (setback !== undefined) return await failedRolloutError(caller, service, tasks)
+  if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
+    return await closedGateError(caller, service)
   if (exhausted === undefined || isUnderWay(service.rollout)) return undefined
   return exhaustedError(service, exhausted, linesText(exhausted.id, await lastLines(caller, exhausted.id)))
 }
@@ -43,8 +45,9 @@ export async function failureOf(
  * A service has not converged while its rollout is under way. Pure.
  * @param monitorMs The caller's own trial period, which then replaces the rollout's last wait.
  */
-export function outlookInRollout({ rollout }: Service, outlook: Outlook, monitorMs: number | undefined): Outlook {
-  if (rollout === undefined || !isUnderWay(rollout)) return outlook
+export function outlookInRollout({ rollout, why }: Service, outlook: Outlook, monitorMs: number | undefined): Outlook {
+  if (rollout === undefined || !isUnderWay(rollout))
+    return why === undefined ? outlook : { ...outlook, progress: { ...outlook.progress, reason: why } }
   const { progress, isReached } = outlook
   return {
     ...outlook,
@@ -84,6 +87,19 @@ async function failedRolloutError(
     )
   const words = `${name}: the ${rollout?.rollback ? 'rollback' : 'rollout'} is paused: ${reason}; deploy a fix, or run skein rollout resume ${name}`
   return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', `${words}${tail}`, detail)
+}
+
+/** The error for a first version or a job whose dependency or pre-deploy task failed. Neither has a rollout to report that. */
+async function closedGateError(caller: ControlCaller, { name, gate, why: reason = '' }: Service): Promise<SkeinError> {
+  const ref = gate?.failedTask
+  const head = { requestId: nanoid(), deadlineMs: linesWaitMs }
+  const task = ref && (await caller.call('tasks.get', { ref }, head).catch(() => undefined))
+  const lines = ref === undefined ? [] : await lastLines(caller, ref)
+  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', `${name} does not start: ${reason}; deploy a fix${linesText(ref, lines)}`, {
+    task,
+    reason,
+    lines,
+  })
 }
 
 /** Never rejects. */

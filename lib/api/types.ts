@@ -78,6 +78,8 @@ export interface Service extends Meta {
   readonly desired: number
   readonly running: number
   readonly job?: JobStatus
+  /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
+  readonly gate?: { readonly state: 'waiting' | 'stuck' | 'failed'; readonly failedTask?: string }
   /** Why the current version has no tasks, or why the job failed. */
   readonly why?: string
 }

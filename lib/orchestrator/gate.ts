@@ -21,18 +21,25 @@ export type Gate =
   | { readonly state: 'wait'; readonly reason: string; readonly isStuck?: boolean; readonly ops?: readonly Op[] }
   | { readonly state: 'failed'; readonly reason: string; readonly task?: Task }
 
-const open: Gate = { state: 'open' }
+/** The gates of the services that were already looked at, by id. */
+type Seen = Map<string, Gate>
 
-export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec): Gate {
+const open: Gate = { state: 'open' }
+const goals = { service_started: 'start', service_healthy: 'be healthy', service_completed_successfully: 'complete' } as const
+/** Bounds the recursion. A failure further up a chain is not passed on, so the service keeps waiting. */
+const servicesAheadMax = 64
+
+export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
   // A rollback restores a version that has passed the gate before.
   if (service.rollout?.rollback !== undefined) return open
   if (desiredOf(view, spec) === 0 || hasPassed(view, service, spec)) return open
   const gates = dependsOn.map(resolveDependency).map((dependency) => {
-    const gate = dependencyGate(view, dependency)
-    const isHopeless = gate.state === 'failed' || (gate.state === 'wait' && gate.isStuck)
-    return isHopeless && !dependency.required ? open : gate
+    const gate = dependencyGate(view, service, dependency, seen)
+    // An optional dependency that exists is waited for, because every new task is briefly without a node.
+    const isLost = gate.state === 'failed' || view.serviceByName(dependency.service) === undefined
+    return isLost && !dependency.required ? open : gate
   })
   return (
     gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? preDeployGate(view, service)
@@ -49,38 +56,60 @@ function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boo
   return false
 }
 
-/** A condition must hold for every slot of the dependency's current version, as in Compose. */
-function dependencyGate(view: View, { service: name, condition }: Required<Dependency>): Gate {
+function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): Gate {
   const other = view.serviceByName(name)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
   const run = runOf(view, other)
-  if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}` }
+  if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
   if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${task.message}`, task }
-  if (condition === 'service_completed_successfully') return completionGate(run)
-  // A task with a health check stays `starting` until it is healthy.
-  const startingCounts = condition === 'service_started' && run.spec.task.health !== undefined
-  const isUp = (task: Task): boolean =>
-    task.observed === 'running'
-      ? condition === 'service_started' || !isFailing(task)
-      : startingCounts && task.observed === 'starting'
-  const isMet =
-    run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
-  // The dependency's new version may still be rolled back.
-  const isRolling = isUnderWay(other.rollout)
-  if (isMet && !isRolling) return open
-  const { failures, pendingCount } = view.census(other.id)
-  const isTroubled =
-    other.rollout?.phase === 'paused' ||
-    pendingCount > 0 ||
-    [...failures].some(({ specVersion }) => specVersion === other.specVersion)
-  const reason = `waits for ${name} to ${condition === 'service_started' ? 'start' : 'be healthy'}`
-  return { state: 'wait', reason, ...(isTroubled && !isRolling && { isStuck: true }) }
+  if (wasRolledBackDuring(other, waiting)) return { state: 'failed', reason: `its dependency ${name} was rolled back` }
+  if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
+    return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
+  }
+  const reason = `waits for ${name} to ${goals[condition]}`
+  // The dependency's new version may still be rolled back. Its own deadline ends this wait.
+  if (isUnderWay(other.rollout)) return { state: 'wait', reason }
+  if (meets(run, condition)) return open
+  const ahead = gateAhead(view, run, seen)
+  if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }
+  return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
 }
 
-function completionGate(run: Run): Gate {
-  const { name, restart } = run.spec
-  if (outcomeOf(run).state === 'succeeded') return open
-  if (restart.when !== 'any') return { state: 'wait', reason: `waits for ${name} to complete` }
-  return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
+/** A condition must hold for every slot of the dependency's current version, as in Compose. */
+function meets(run: Run, condition: Required<Dependency>['condition']): boolean {
+  if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
+  const isUp = (task: Task): boolean => {
+    if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
+    // A task with a health check stays `starting` until it is healthy.
+    return task.observed === 'running' || (task.observed === 'starting' && run.spec.task.health !== undefined)
+  }
+  return run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
+}
+
+/** The waiting version may rely on the version of its dependency that has just failed. */
+function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service): boolean {
+  return rollout?.rollback?.failure !== undefined && waiting?.phase === 'updating' && rollout.phaseAtMs >= waiting.phaseAtMs
+}
+
+/** True if the dependency is paused, lacks a node, or may keep failing without end. */
+function isTroubled(view: View, { service, spec }: Run): boolean {
+  const { failures, pendingCount } = view.census(service.id)
+  if (service.rollout?.phase === 'paused' || pendingCount > 0) return true
+  return spec.restart.attemptsMax === 0 && [...failures].some(({ specVersion }) => specVersion === service.specVersion)
+}
+
+/** The dependency's own gate, so that a failure reaches all services that wait behind it. */
+function gateAhead(view: View, { service, spec }: Run, seen: Seen): Gate {
+  const known = seen.get(service.id)
+  if (known !== undefined || seen.size >= servicesAheadMax) return known ?? open
+  // Two concurrent writes can close a cycle that neither of them saw.
+  seen.set(service.id, { state: 'failed', reason: 'the dependencies form a cycle' })
+  const gate = gateOf(view, service, spec, seen)
+  seen.set(service.id, gate)
+  return gate
+}
+
+function isHopeless(gate: Gate): boolean {
+  return gate.state === 'failed' || (gate.state === 'wait' && gate.isStuck === true)
 }

@@ -91,3 +91,30 @@ await t.test('a second deploy lets the running pre-deploy task end before it sta
   }
   t.same(commandsOf(cluster, web), ['new'])
 })
+
+await t.test('a failure reaches every service that waits behind it', async (t) => {
+  const cluster = new JobCluster()
+  const seed = cluster.service('seed', { mode: { job: {} }, restart: { when: 'none' } })
+  cluster.service('api', { dependsOn: [{ service: 'seed', condition: 'service_completed_successfully' }] })
+  const web = cluster.service('web', { dependsOn: ['api'] })
+  const optional = cluster.service('optional', { dependsOn: [{ service: 'api', required: false }] })
+  cluster.settle()
+  t.same([cluster.shown(web).gate, cluster.tasks(optional)], [{ state: 'waiting' }, []])
+  cluster.end(seed, 'failed')
+  t.same(cluster.shown(web).gate, { state: 'failed', failedTask: `${seed}.1.1` })
+  t.equal(cluster.running(optional).length, 1)
+})
+
+await t.test('an update is rolled back with the dependency that it waits for', async (t) => {
+  const cluster = new JobCluster()
+  const api = cluster.service('api')
+  const web = cluster.service('web', { dependsOn: ['api'] })
+  cluster.settleWithin()
+  cluster.update(api, { task: { command: ['bad'] } })
+  cluster.update(web, { dependsOn: ['api'], task: { command: ['new'] } })
+  cluster.settle()
+  cluster.end(api, 'failed')
+  cluster.settleWithin()
+  t.same(cluster.picture(web), ['1.1 running running'])
+  t.match(cluster.shown(web).rollout, { phase: 'rolled-back', reason: /api was rolled back/ })
+})

@@ -90,6 +90,17 @@ await t.test("`service run` has the service's variables and secrets, and exits w
   })
 })
 
+await t.test('a failed pre-deploy task ends the command with its last lines, and replaces nothing', async (t) => {
+  const { id } = await peer.tasks.get('web.1')
+  const stderr = /pre-deploy task failed: exited with code 9.*no such table/s
+  t.match(await skein('service', 'update', 'web', '--env-add', 'V=2'), { code: 3, stderr })
+  t.has(await peer.tasks.get('web.1'), { id, observed: 'running' })
+  const flags = ['--name', 'fresh', '--pre-deploy', 'sh -c "echo no such table; exit 9"']
+  t.match(await skein('service', 'create', ...flags, '--', 'sleep', '1000'), { code: 4, stderr })
+  await services.remove('web')
+  await t.resolves(peer.secrets.remove('key'), 'the pre-deploy job went with its service')
+})
+
 await t.test('waiting for a failed job, or for a job that depends on it, ends with the reason', async (t) => {
   const job = { mode: { job: {} }, task: sh('exit 3'), restart: { delayMs: 0, attemptsMax: 1 } }
   await t.rejects(services.create({ name: 'bad', ...job }, { wait: true }), { code: 'ERR_SKEIN_TASKS_EXHAUSTED' })

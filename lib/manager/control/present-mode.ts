@@ -1,11 +1,13 @@
 /** The public fields of a service that depend on its mode and its dependencies. Pure. */
+
 import type { Service } from '../../api/types.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
+import { taskId } from '../../model/task.js'
 import { desiredOf, type Gate, gateOf, outcomeOf, runOf } from '../../orchestrator/index.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
 import type { View } from '../../store/view.js'
 
-export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'job' | 'why'> {
+export function presentMode(view: View, service: ServiceRecord): Pick<Service, 'desired' | 'gate' | 'job' | 'why'> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return { desired: 0 }
   const { isGlobal, job } = spec.mode
@@ -13,7 +15,13 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
   const gate = gateOf(view, service, spec)
   const obstacle = isGlobal && desired === 0 ? obstacleFor(view, service) : undefined
   const why = gate.state === 'open' ? obstacle && summaryOf(obstacle) : gate.reason
-  return { desired, ...(why && { why }), ...(job && presentRun(view, service, gate)) }
+  return { desired, ...presentGate(gate), ...(why && { why }), ...(job && presentRun(view, service, gate)) }
+}
+
+function presentGate(gate: Gate): Pick<Service, 'gate'> {
+  if (gate.state === 'open') return {}
+  if (gate.state === 'wait') return { gate: { state: gate.isStuck ? 'stuck' : 'waiting' } }
+  return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
 }
 
 function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Service, 'job' | 'why'> {
