@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { messageOf } from '../base/errors.js'
-import type { Unit } from '../drivers/driver.js'
+import type { Assigned, Unit } from '../drivers/driver.js'
 import type { HealthCheck } from '../model/health.js'
-import type { TaskPort } from '../model/port.js'
+import { hasOwnAddress } from '../model/port.js'
 
 export interface ProbeTarget {
   readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>
-  /** The task's ports, each with the `target` that the task was given. */
-  readonly ports: readonly TaskPort[]
+  /** Each of its ports has the `target` that the task was given. */
+  readonly spec: Assigned['spec']
 }
 
 interface Address {
@@ -51,12 +51,15 @@ async function probeCommand(command: readonly string[], { unit }: ProbeTarget, s
   return `the health command exited with code ${code}${text === '' ? '' : ` (${text})`}`
 }
 
-function addressOf(given: number | string | undefined, { unit, ports }: ProbeTarget): Address {
-  const listed = ports.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
+function addressOf(given: number | string | undefined, { unit, spec }: ProbeTarget): Address {
+  const listed = spec.ports?.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
   const port = typeof given === 'number' ? given : listed?.target
   if (port === undefined) throw new Error('the task has no port to probe')
   const forwarded = unit.forwardedPorts?.[`${port}/tcp`]
-  return forwarded === undefined ? { host: unit.host ?? '127.0.0.1', port } : { host: '127.0.0.1', port: forwarded }
+  if (forwarded !== undefined) return { host: '127.0.0.1', port: forwarded }
+  // On the node's own port, another program could answer for the container.
+  if (unit.host === undefined && hasOwnAddress(spec)) throw new Error('the container has no address')
+  return { host: unit.host ?? '127.0.0.1', port }
 }
 
 async function probeTcp(address: Address, signal: AbortSignal): Promise<undefined> {

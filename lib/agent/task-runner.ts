@@ -293,7 +293,7 @@ export class TaskRunner {
     const check = effectiveHealth(task.spec.health, unit.imageHealth)
     if (check === undefined) return undefined
     const result = await watchHealth(
-      { unit, ports: assignedOf(this.task, node).spec.ports ?? [], check, clock, onProbe: (fault) => this.#probed(fault) },
+      { unit, spec: assignedOf(this.task, node).spec, check, clock, onProbe: (fault) => this.#probed(fault) },
       from,
       this.#stopWanted.signal,
     )

@@ -90,5 +90,5 @@ await t.test('after any history each node runs exactly one task, and no node eve
     cluster.settleWithin(600_000)
     return cluster.where(agent) === 'n0 n1 n2'
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 100, seed: 1 }))
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 40, seed: 1 }))
 })

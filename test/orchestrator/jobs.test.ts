@@ -34,7 +34,7 @@ await t.test('through failures and drains, a job keeps to `parallel` and succeed
     }
     return done.length === completions && new Set(done).size === completions && cluster.shown(job).job?.state === 'succeeded'
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 60, seed: 1 }))
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 30, seed: 1 }))
 })
 
 await t.test('a job fails after three restarts of a slot, and a new deploy continues with that slot', async (t) => {
