@@ -35,7 +35,7 @@ const runsOn = (node: string, service = 'web'): Promise<Task> =>
   )
 
 await manager.secrets.create({ name: 'key', data: 'sesame' })
-await manager.services.create({ name: 'web', task, restart: { when: 'none' } })
+await manager.services.create({ name: 'web', task, restart: { when: 'none' }, update: { monitorMs: 200 } })
 const first = await runsOn('w')
 const original = await containers()
 

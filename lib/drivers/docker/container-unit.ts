@@ -183,10 +183,13 @@ export class ContainerUnit implements Unit {
   #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {
     if (code === killedCode && this.#forcedAfterMs !== undefined)
       return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
-    if (code === 0 || !OOMKilled) return { code }
     const { memoryBytes } = this.#parts.task.spec.limit
     const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
-    return { code, why: `ran out of memory and was killed${limit}` }
+    if (code !== 0 && OOMKilled) return { code, why: `ran out of memory and was killed${limit}` }
+    // The kernel's notice can reach the engine after the exit.
+    return code === killedCode && limit !== '' && !this.#isStopping
+      ? { code, why: `was killed, possibly for lack of memory${limit}` }
+      : { code }
   }
 
   /** The end is reported after the removal, so that a successor finds the container's ports and volumes free. */

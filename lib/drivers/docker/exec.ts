@@ -22,6 +22,7 @@ export async function execIn(
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
   const socket = await engine.hijack(`/exec/${Id}/start`, { body: screen, signal })
   socket.on('error', () => {}) // the loops below see the error
+  ignoreWriteErrors(socket)
   addAbortSignal(signal, socket)
   // Resizing fails once the command has ended, and then it no longer matters.
   const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>
@@ -31,11 +32,8 @@ export async function execIn(
     .then(() => input && feed(socket, input, resize, terminal))
     .catch((error: Error) => socket.destroy(error))
   try {
-    if (terminal === undefined) for await (const { stream, data } of frames(socket)) await onOutput?.(stream, data)
-    else for await (const data of socket) await onOutput?.('stdout', data as Buffer)
-  } catch (error) {
-    // A command may end without reading all of its input.
-    if (!['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    if (terminal === undefined) for await (const { stream, data } of frames(outputOf(socket))) await onOutput?.(stream, data)
+    else for await (const data of outputOf(socket)) await onOutput?.('stdout', data)
   } finally {
     socket.destroy()
   }
@@ -43,6 +41,22 @@ export async function execIn(
     const { Running, ExitCode } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })
     if (!Running && ExitCode !== null) return ExitCode
     await sleep(exitPollMs, undefined, { signal })
+  }
+}
+
+/** A command may end without reading all its input. A failed write would close the socket before the output has been read. */
+function ignoreWriteErrors(socket: Duplex): void {
+  const write = socket._write.bind(socket)
+  socket._write = (chunk, encoding, done) => write(chunk, encoding, () => done())
+}
+
+/** Unread input makes the connection end with a reset. The output that arrived before the reset is complete. */
+async function* outputOf(socket: Duplex): AsyncGenerator<Buffer, void> {
+  try {
+    yield* socket
+  } catch (error) {
+    if (!['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    for (let rest = socket.read(); rest !== null; rest = socket.read()) yield rest
   }
 }
 
