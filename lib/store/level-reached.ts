@@ -1,7 +1,8 @@
 import type { Clock } from '../base/clock.js'
 import { pause } from '../base/pause.js'
+import { releaseLevel } from '../base/version.js'
 import type { Op } from '../model/command.js'
-import { refuseAbove } from '../model/level.js'
+import { levelOf, refuseAbove } from '../model/level.js'
 import type { Store, SubmitOptions } from './store.js'
 import type { View } from './view.js'
 
@@ -9,7 +10,7 @@ import type { View } from './view.js'
 const registeringMs = 5_000
 
 export function isLevelReached(view: View, ops: readonly Op[]): boolean {
-  return refuseAbove(view.cluster, view.nodes(), ops) === undefined
+  return levelOf(view.cluster) === releaseLevel || refuseAbove(view.cluster, view.nodes(), ops) === undefined
 }
 
 /**

@@ -8,6 +8,7 @@ import type { StoreCommand } from '../model/command.js'
 import { clipped, type EventFacts, type EventKind } from '../model/event.js'
 import { levelOf } from '../model/level.js'
 import { type Node, stoppedNodeMessage } from '../model/node.js'
+import type { Rollout } from '../model/rollout.js'
 import type { Service, ServiceSpec } from '../model/service.js'
 import { givenReplicas } from '../model/service.js'
 import type { Draft } from './draft.js'
@@ -60,6 +61,15 @@ function describeService(was: Service | undefined, now: Service | undefined, not
   if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
   if (others.length > 0) note('service', 'updated', name, others.join(', '))
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion) note('service', 'restarted', name)
+  const { rollout } = now
+  if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
+    note('rollout', rollout.phase, name, rolloutDetail(rollout))
+}
+
+function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {
+  const versions = rollback === undefined ? `version ${specVersion}` : `version ${rollback.from} back to ${rollback.to}`
+  const why = phase === 'paused' ? reason : rollback?.failure
+  return why ? `${versions}: ${why}` : versions
 }
 
 function changedFields({ task: oldTask, ...was }: ServiceSpec, { task, ...now }: ServiceSpec): readonly string[] {

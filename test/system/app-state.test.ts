@@ -1,5 +1,7 @@
 /** Keys, topics, ensure, announcements and events on one cluster: three managers, a worker and two clients. */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -67,6 +69,17 @@ t.test('an ephemeral key ends with its writer, unless it was overwritten', async
     t.strictSame((await until(app.kv.watch('own/', { since }), ({ type }) => type === 'removed')).flatMap(lineOf), ['own/1='])
     t.equal(textOf((await app.kv.read('own/2')).value), 'taken over')
   }
+})
+
+t.test('skein kv watch prints a put and its expiry, and ends on an interrupt', async (t) => {
+  const since = String((await m1.kv.read('cli')).version)
+  const child = spawn(process.execPath, [main, 'kv', 'watch', 'cli', '--since', since, '--connect', managerUrl])
+  t.teardown(() => child.kill())
+  await skein('kv', 'put', 'cli', 'hello', '--ttl', '10ms')
+  const lines = await until(createInterface(child.stdout), (line) => line.includes('removed'))
+  t.match(lines, [/^\d+ set cli hello$/, /^\d+ removed cli$/])
+  child.kill('SIGINT')
+  t.strictSame(await once(child, 'exit'), [130, null])
 })
 
 t.test('bad input is refused with its name', async (t) => {
@@ -137,6 +150,25 @@ t.test('events name the requester, keep last lines, and hide secrets from a work
     t.match(printed, line)
   for (const cluster of [worker, app]) t.notMatch((await history(cluster)).join(), 'password')
   t.strictSame(await until(m1.events({ since: new Date(Date.now() + 60_000) }), () => false), [])
+})
+
+t.test('ensure does not repeat a rollout that went back, and events say why it did', async (t) => {
+  const spec = (replicas: number, ...command: string[]) => ({ name: 'api', task: { command }, mode: { replicas } })
+  const [good, bad] = [spec(1, 'sleep', '600'), spec(2, 'sh', '-c', 'exit 7')]
+  await eventually('it runs', async () => (await m1.services.ensure(good)).running === 1)
+  await m2.services.ensure(bad)
+  const events = await until(m1.events({ follow: true }), ({ action }) => action === 'rolled-back')
+  t.match(
+    events.filter(({ kind, name }) => kind === 'rollout' && name === 'api'),
+    [
+      { action: 'updating', by: 'm2' },
+      { action: 'rolling-back', detail: /^version 2 back to 1: .*7/ },
+      { action: 'rolled-back' },
+    ],
+  )
+  t.strictSame((await m3.services.ensure(bad)).spec.task, good.task)
+  t.equal((await m3.services.ensure(spec(0, 'sleep', '601'))).desired, 0, 'the rollback does not count as a scale')
+  await m1.services.remove('api')
 })
 
 t.test('all subscribers get all messages in one order', async (t) => {

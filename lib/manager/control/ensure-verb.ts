@@ -52,8 +52,8 @@ export function ensureVerb(
   }
 }
 
-function earlierSpecs(_view: View, { previous }: ServiceRecord): readonly ServiceSpec[] {
-  return [previous].filter((spec) => spec !== undefined)
+function earlierSpecs(view: View, { id, previous, kept = [] }: ServiceRecord): readonly ServiceSpec[] {
+  return [...kept.map(({ specVersion }) => view.spec(id, specVersion)?.source), previous].filter((spec) => spec !== undefined)
 }
 
 function notConfirmed(name: string, service: ServiceRecord | undefined, role: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
