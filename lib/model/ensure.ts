@@ -11,6 +11,12 @@ export function remembered(was: Ensured | undefined, { digests, replicas }: Ensu
   return { digests: [...new Set([...(was?.digests ?? []), ...digests])].slice(-digestsMax), replicas }
 }
 
+/** A rollback may restore the earlier count. That is not a scale, so the next new spec may still set the count. */
+export function ensuredAfterRollback({ spec, ensured }: Service, restored: ServiceSpec): Ensured | undefined {
+  if (ensured === undefined || ensured.replicas !== givenReplicas(spec)) return ensured
+  return { ...ensured, replicas: givenReplicas(restored) ?? 0 }
+}
+
 export type EnsurePlan =
   /** The service has or had this spec. */
   | { readonly type: 'leave' }

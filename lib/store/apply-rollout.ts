@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
+import { ensuredAfterRollback } from '../model/ensure.js'
 import { levelOf } from '../model/level.js'
 import {
   isUnderWay,
@@ -38,7 +39,8 @@ export function withRollout(draft: Draft, was: Service, next: Service, cause?: R
   ])
   const counts = { done: 0, total: 0, failed: [], failedAgain: [] }
   const rollout: Rollout = { specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' }
-  return cause === undefined ? { ...next, kept, rollout } : { ...next, kept, ...rolledBack(was, rollout, cause) }
+  if (cause === undefined) return { ...next, kept, rollout }
+  return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
 }
 
 function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: RollbackCause): Partial<Service> {
