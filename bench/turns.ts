@@ -70,6 +70,12 @@ export async function measureTurns(): Promise<readonly Row[]> {
       await client.services.scale('many', 1)
       while ((await client.tasks.list()).items.length > 1);
     })
+    await client.services.scale('many', replicas)
+    while ((await client.tasks.list()).items.length < replicas);
+    await during(`${replicas} replicas removed`, async () => {
+      await client.services.remove('many')
+      while ((await client.tasks.list()).items.length > 0);
+    })
     await during(`a service of ${variables} variables created`, () =>
       client.services.create({ name: 'wordy', task: { ...task, env }, mode: { replicas: 0 } }),
     )

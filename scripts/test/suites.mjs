@@ -53,6 +53,7 @@ const simulations = [
   'dispatcher/leader-change',
   'dispatcher/registration-limit',
   'fuzz/',
+  'orchestrator/rollout/simulation',
   'overlay/gossip/attack',
   'overlay/gossip/field-bugs',
   'overlay/gossip/large',

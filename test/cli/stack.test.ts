@@ -131,9 +131,9 @@ t.test('all services are waited for together, in the time that is left; removed 
     [
       [
         {
-          0: { type: 'converged', service: 'id-shop_new' },
-          1: { type: 'converged', service: 'id-shop_changed' },
-          2: { type: 'converged', service: 'id-shop_same' },
+          0: { type: 'converged', service: 'id-shop_new', specVersion: 1 },
+          1: { type: 'converged', service: 'id-shop_changed', specVersion: 1 },
+          2: { type: 'converged', service: 'id-shop_same', specVersion: 1 },
           3: { type: 'removed', service: 'id-shop_gone' },
           signal: undefined,
         },

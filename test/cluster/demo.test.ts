@@ -18,6 +18,8 @@ const figures = [
   'healedAfterWorkerKill',
   'scaledUp',
   'scaledDown',
+  'updated',
+  'rolledBack',
 ]
 
 t.test('the demo passes all its checks', { timeout: 180_000 }, async (t) => {

@@ -1,6 +1,7 @@
 import type { Node, Status, Task } from '../../api/types.js'
 import { messageOf } from '../../base/errors.js'
 import { Fleet, type Machine } from './fleet.js'
+import { rollOutBad, rollOutGood } from './rollouts.js'
 import { drawPicture, type Place, paint } from './screen.js'
 import { type DemoCluster, deployWeb, foundCluster } from './story.js'
 
@@ -116,6 +117,18 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
     scaling = scaling.catch(() => undefined) // the caller gets the error, and the next request still runs
     return scaled
   }
+  // A good update that began during a bad one would inherit its command.
+  let isRolling = false
+  const roll = async (what: string, act: () => Promise<string>): Promise<void> => {
+    if (isRolling) return say('a rollout is under way: wait for its end')
+    isRolling = true
+    say(`rolling out ${what}`)
+    try {
+      say(await act())
+    } finally {
+      isRolling = false
+    }
+  }
   const acts: Record<string, (cluster: DemoCluster) => Promise<void>> = {
     k: async () => {
       const leader = scene.nodes.find((node) => node.leader)
@@ -134,6 +147,8 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
       await fleet.start(dead)
       say(`${dead.name} is back, from its directory`)
     },
+    u: (cluster) => roll('a new release', async () => `web runs release ${await rollOutGood(cluster)}`),
+    b: (cluster) => roll('a release that crashes', async () => `rolled back: ${(await rollOutBad(cluster)).reason}`),
     '+': (cluster) => scaleBy(cluster, 1),
     '-': (cluster) => scaleBy(cluster, -1),
   }

@@ -30,8 +30,9 @@ interface Quorum {
   readonly reachable: number
 }
 
-const keys = '[k] kill the leader  [w] kill a worker  [r] revive  [+] scale up  [-] scale down  [q] quit'
-const keysShort = '[k] kill leader [w] kill worker [r] revive [+] up [-] down [q] quit'
+const keys =
+  '[k] kill the leader  [w] kill a worker  [r] revive  [+] scale up  [-] scale down  [u] update  [b] bad update  [q] quit'
+const keysShort = 'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit'
 const eventsMax = 8
 const eventsLeast = 2
 
@@ -86,7 +87,11 @@ function nodeLines({ places, nodes, status }: Picture): readonly string[] {
 }
 
 function taskLines({ tasks, nowMs }: Picture): readonly string[] {
-  const newest = tasks.filter((task) => !tasks.some((other) => other.name === task.name && other.generation > task.generation))
+  // A slot shows its live tasks, which are two during an exchange, or else its newest task.
+  const isLive = ({ desired, away }: Task): boolean => (desired === 'running' || desired === 'ready') && !away
+  const hides = (other: Task, task: Task): boolean =>
+    other.name === task.name && (isLive(other) || other.generation > task.generation)
+  const newest = tasks.filter((task) => isLive(task) || !tasks.some((other) => hides(other, task)))
   const rows = newest
     .filter(({ desired }) => desired !== 'remove')
     .map((task) => [

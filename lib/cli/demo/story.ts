@@ -5,6 +5,7 @@ import { connect } from '../../peer/client/client.js'
 import { packageFile } from '../package-files.js'
 import { Fleet } from './fleet.js'
 import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
+import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
 
 export type DemoCluster = Cluster & AsyncDisposable
@@ -22,6 +23,8 @@ export interface StoryTimes {
   healedAfterWorkerKill?: number
   scaledUp?: number
   scaledDown?: number
+  updated?: number
+  rolledBack?: number
 }
 
 export interface Check {
@@ -207,6 +210,7 @@ async function playOn({ fleet, cluster, ms, startedMs, check }: Stage & { readon
     ms.scaledDown = since(fromMs)
     return await allAnswer(cluster)
   })
+  await playRollouts({ fleet, cluster, ms, check }, 3)
   await check('every acknowledged write is there', async () => {
     for (const key of acknowledged.keys()) {
       if ((await cluster.kv.get(key)) === undefined) return `${key} was acknowledged and is gone`

@@ -183,7 +183,6 @@ export class Tally implements Counts {
       return false
     }
     this.#fail(task.slot, missedDeadline(this.#course, task))
-    this.isMoving = true
     return true
   }
 

@@ -1,0 +1,258 @@
+/** Random policies, deploys, drains and failures on a simulated cluster. SKEIN_RUNS sets the number of stories. */
+import assert from 'node:assert/strict'
+import fc from 'fast-check'
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import type { Op } from '../../../lib/model/command.js'
+import { isUnderWay } from '../../../lib/model/rollout.js'
+import type { Service } from '../../../lib/model/service.js'
+import type { Task } from '../../../lib/model/task.js'
+import {
+  drainOps,
+  isCurrent,
+  newDeploy,
+  type Planner,
+  planEnforcement,
+  planReaping,
+  planServices,
+  runPlanner,
+} from '../../../lib/orchestrator/index.js'
+import { wholeLayoutOf } from '../../../lib/orchestrator/layout.js'
+import { planService } from '../../../lib/orchestrator/replicated.js'
+import { isServing, nodeIsGone } from '../../../lib/orchestrator/task-facts.js'
+import { planPlacement } from '../../../lib/scheduler/index.js'
+import { brokenInvariants } from '../../../lib/store/index.js'
+import { type Loss, Managers } from './managers.js'
+import { nextReport, World } from './world.js'
+
+const stories = fc.record({
+  replicas: fc.integer({ min: 2, max: 7 }),
+  spare: fc.integer({ min: 1, max: 7 }),
+  isGlobal: fc.constantFrom(false, false, false, true),
+  cpus: fc.constantFrom(0.1, 0.1, 4),
+  update: fc.record(
+    {
+      order: fc.constantFrom('start-first', 'stop-first'),
+      parallelism: fc.integer({ min: 1, max: 3 }),
+      delayMs: fc.constant(2_000),
+      onFailure: fc.constantFrom('rollback', 'pause', 'continue'),
+      maxFailureRatio: fc.constant(0.3),
+    },
+    { requiredKeys: ['order'], noNullPrototype: true },
+  ),
+  events: fc.array(
+    fc.record({
+      afterMs: fc.constantFrom(0, 150, 1_000, 5_250, 12_000, 70_000),
+      act: fc.constantFrom('deploy', 'deploy', 'deploy', 'scale', 'crash', 'drain', 'activate', 'down', 'up', 'pause', 'resume'),
+      command: fc.constantFrom('v1', 'v2', 'v3', 'hangs', 'crashes', 'crashes 2', 'missing', 'missing n2'),
+      which: fc.nat(2),
+    }),
+    { minLength: 3, maxLength: 8 },
+  ),
+  seed: fc.nat(),
+})
+type Story = typeof stories extends fc.Arbitrary<infer Value> ? Value : never
+
+const placing: Planner = (view, nowMs) => [{ ops: planPlacement(view, nowMs).ops, wakeAtMs: undefined }]
+
+class Simulation {
+  readonly managers: Managers
+  readonly #story: Story
+  readonly #world: World
+  readonly #loss: () => Loss
+  readonly #minRunning: number
+  #nowMs: number
+
+  constructor(story: Story, loss: () => Loss) {
+    const { replicas, spare, isGlobal, cpus, update } = story
+    this.#story = story
+    this.#loss = loss
+    this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
+    this.#world = new World({
+      mode: isGlobal ? 'global' : { replicas },
+      task: { resources: { reserve: { cpus } } },
+      update,
+      rollback: { ...update, onFailure: 'pause' },
+      availability: { minRunning: this.#minRunning },
+    })
+    this.#nowMs = this.#world.nowMs
+    this.managers = new Managers(this.#world.tables)
+  }
+
+  get service(): Service {
+    return this.managers.tables.service(this.#world.id) as Service
+  }
+
+  /** Tasks on nodes that are up. */
+  get #tasks(): readonly Task[] {
+    const { tables } = this.managers
+    return [...tables.tasks()].filter((task) => !nodeIsGone(tables, task))
+  }
+
+  play(): this {
+    for (const event of this.#story.events) {
+      this.#insist(this.#opsOf(event))
+      this.#run(event.afterMs)
+    }
+    this.#run(61_000)
+    for (let minutes = 0; isUnderWay(this.service.rollout); minutes++) {
+      assert(minutes < 30, 'every rollout ends')
+      this.#run(60_000)
+    }
+    const { tables } = this.managers
+    const drained = this.#tasks.filter((task) => isServing(task) && tables.node(task.node ?? '')?.availability === 'drain')
+    assert.deepEqual(drained, [], 'a drained node is empty after the deadline')
+    assert.deepEqual(brokenInvariants(tables), [])
+    return this
+  }
+
+  #opsOf({ act, command, which }: Story['events'][number]): readonly Op[] {
+    const { tables } = this.managers
+    const { id, spec, rollout } = this.service
+    const node = [...tables.nodes()][which]
+    assert(node)
+    switch (act) {
+      case 'deploy':
+        return [{ op: 'service.update', id, spec: this.#world.specFor(command) }, ...newDeploy(tables, id)]
+      case 'scale':
+        return this.#story.isGlobal
+          ? []
+          : [{ op: 'service.update', id, spec: { ...spec, mode: { replicas: this.#story.replicas + which } } }]
+      case 'crash': {
+        const task = this.#tasks.filter(isServing)[which]?.handle ?? 0
+        return [{ op: 'tasks.observe', updates: [{ task, state: 'failed', message: 'killed' }] }]
+      }
+      case 'drain':
+        return [
+          { op: 'node.update', id: node.id, availability: 'drain' },
+          ...drainOps(tables, node, undefined, which ? undefined : 20_000),
+        ]
+      case 'activate':
+        return [{ op: 'node.update', id: node.id, availability: 'active' }]
+      case 'down':
+      case 'up':
+        return [{ op: 'node.status', id: node.id, state: act === 'up' ? 'ready' : 'down', message: act }]
+      default:
+        return isUnderWay(rollout) || rollout?.phase === 'paused' ? [{ op: 'rollout.steer', id, action: act }] : []
+    }
+  }
+
+  /** Clients and workers repeat what was lost with a leader. */
+  #insist(ops: readonly Op[]): void {
+    while (!this.managers.submit(ops, this.#nowMs, this.#loss()));
+  }
+
+  #run(ms: number): void {
+    for (const endMs = this.#nowMs + ms; ; ) {
+      const wakeAtMs = this.#plan()
+      const reports = this.#tasks.flatMap((task) => {
+        const report = nextReport(this.managers.tables, task)
+        return report === undefined ? [] : [{ ...report, task: task.handle }]
+      })
+      const nextMs = Math.min(wakeAtMs, ...reports.map(({ atMs }) => atMs))
+      this.#nowMs = Math.max(this.#nowMs, Math.min(nextMs, endMs))
+      if (nextMs > endMs) return
+      const updates = reports
+        .filter(({ atMs }) => atMs <= this.#nowMs)
+        .map(({ task, state }) => ({ task, state, message: state }))
+      if (updates.length > 0) this.#insist([{ op: 'tasks.observe', updates }])
+    }
+  }
+
+  /** Plans until nothing is left, and returns when to plan again. */
+  #plan(): number {
+    for (let passes = 0; ; passes++) {
+      assert(passes < 8, 'planning comes to rest')
+      const plans = [planEnforcement, planServices, placing, planReaping].map((planner) => this.#carryOut(planner))
+      if (plans.every(({ ops }) => ops.length === 0))
+        return Math.min(...plans.map(({ wakeAtMs }) => wakeAtMs ?? Number.POSITIVE_INFINITY))
+    }
+  }
+
+  /** If the command is lost, the next leader plans from its own tables. */
+  #carryOut(planner: Planner): ReturnType<typeof runPlanner> {
+    if (planner === planServices)
+      assert.deepEqual(this.#servicePlan(), this.#servicePlan(wholeLayoutOf), 'counting slots equals reading them')
+    const [was, tasks] = [this.service, this.#tasks]
+    const plan = runPlanner(planner, this.managers.tables, this.#nowMs)
+    if (plan.ops.length === 0) return plan
+    if (!this.managers.submit(plan.ops, this.#nowMs, this.#loss())) return this.#carryOut(planner)
+    if (planner !== planServices) return plan
+    this.#checkBudget(tasks)
+    this.#checkSurge(tasks)
+    this.#checkRecord(was, plan.ops)
+    return plan
+  }
+
+  #servicePlan(readLayout?: typeof wholeLayoutOf): readonly Op[] {
+    return [...planService(this.managers.tables, this.service, this.#nowMs, () => 0, readLayout)].flatMap(({ ops }) => ops)
+  }
+
+  #checkBudget(before: readonly Task[]): void {
+    const { tables } = this.managers
+    const serving = new Set(this.#tasks.filter(isServing).map(({ slot }) => slot))
+    // Scaling down, and the end of a drain's time, stop tasks whatever the budget.
+    const isChosen = ({ handle, node = '' }: Task): boolean =>
+      tables.task(handle)?.desired === 'shutdown' && !tables.node(node)?.drain?.isExpired
+    if (before.some((task) => isServing(task) && !serving.has(task.slot) && isChosen(task)))
+      assert(serving.size >= this.#minRunning, 'never fewer running than the budget allows')
+  }
+
+  #checkSurge(before: readonly Task[]): void {
+    const { order, parallelism = Math.max(1, this.service.rollout?.done ?? 0) } = this.#story.update
+    const surgeOf = (tasks: readonly Task[]): number => {
+      const started = tasks.filter(
+        ({ desired, observed }) =>
+          /starting|running/.test(observed) || (desired === 'running' && /pending|assigned|ready/.test(observed)),
+      )
+      return started.length - new Set(started.map(({ slot }) => slot)).size
+    }
+    // A successor that a drain cannot place takes no room.
+    const isDraining = [...this.managers.tables.nodes()].some(({ drain }) => drain !== undefined)
+    const counted = (tasks: readonly Task[]) => tasks.filter(({ node }) => node !== undefined || !isDraining)
+    const most = Math.max(surgeOf(counted(before)), order === 'stop-first' ? 0 : parallelism)
+    assert(surgeOf(counted(this.#tasks)) <= most, 'never more tasks than the surge allows')
+  }
+
+  #checkRecord(was: Service, ops: readonly Op[]): void {
+    const { rollout, specVersion } = this.service
+    if (was.rollout?.rollback !== undefined) assert.equal(specVersion, was.specVersion, 'a rollback never rolls back')
+    if (isUnderWay(was.rollout) && (rollout?.phase === 'completed' || rollout?.phase === 'rolled-back'))
+      assert(
+        this.#tasks.filter(isServing).every((task) => isCurrent(this.managers.tables, task)),
+        'an ended rollout leaves one version',
+      )
+    // A new phase, a stopped task and the end of a drain each allow a next step.
+    const opensNextStep =
+      rollout?.phase !== was.rollout?.phase || ops.some(({ op }) => op === 'tasks.desire' || op === 'node.drained')
+    const again = this.#servicePlan()
+    if (!opensNextStep) assert.deepEqual(again, [], 'planning twice plans nothing')
+    for (const op of again) for (const done of ops) assert.notDeepEqual(op, done, 'no step is repeated')
+  }
+}
+
+const runs = (usual: number) => ({
+  numRuns: Number(process.env.SKEIN_RUNS ?? usual),
+  ...(!process.env.SKEIN_RUNS && { seed: 25 }),
+})
+
+t.test('whatever happens, budget and surge hold, planning is calm, and every rollout ends', { timeout: 600_000 }, async (t) => {
+  fc.assert(
+    fc.property(stories, (story) => void new Simulation(story, () => 'never').play()),
+    runs(40),
+  )
+  t.pass()
+})
+
+t.test('leader changes at any moment neither reset nor repeat a step', { timeout: 600_000 }, async (t) => {
+  // Elections add log entries, so the versions of the records differ.
+  const outcomeOf = ({ managers }: Simulation) =>
+    managers.replicas.map((tables) => [...tables.services(), ...tables.tasks()].map((record) => ({ ...record, version: 0 })))
+  const property = fc.property(stories, (story) => {
+    const random = seededRandom(story.seed)
+    const loss = (): Loss => (['unsent', 'uncommitted'] as const)[Math.floor(random() * 12)] ?? 'never'
+    assert.deepEqual(outcomeOf(new Simulation(story, loss).play()), outcomeOf(new Simulation(story, () => 'never').play()))
+  })
+  fc.assert(property, runs(12))
+  t.pass()
+})
