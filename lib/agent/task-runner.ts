@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { changesHealth, effectiveHealth, failingWords } from '../model/health.js'
@@ -55,6 +56,8 @@ const stopRetry = { firstMs: 500, maxMs: 30_000 }
 const haltTriesMax = 3
 /** During shutdown the agent also gives up on a unit this long after its grace period. */
 const haltExtraMs = 5_000
+/** An endpoint needs up to three gossip pushes, 100 ms apart, to reach a worker. A longer time slows every stop. */
+const noticeMs = 500
 
 const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
@@ -328,12 +331,20 @@ export class TaskRunner {
     return this.#drained !== undefined
   }
 
+  /** Gives clients that use the task's endpoint directly time to see it drain. Undefined if the task has no such endpoint. */
+  #notice(): Promise<void> | undefined {
+    const isAnnounced = this.#ownPorts !== undefined && this.#report.state === 'running' && isStopWanted(this.#desired)
+    return isAnnounced ? pause(this.#options.clock, noticeMs, this.#hurry.signal) : undefined
+  }
+
   /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
   async #stop(): Promise<Stopped> {
     const unit = this.#unit
     if (unit === undefined) return { type: 'never-began' }
+    const notice = this.#notice()
     if (this.#beginDrain()) await this.#drained
-    if (this.#drained !== undefined && this.#leaving.signal.aborted) return { type: 'left' }
+    if (notice !== undefined) await notice
+    if ((notice ?? this.#drained) !== undefined && this.#leaving.signal.aborted) return { type: 'left' }
     const { clock, random, logger, task } = this.#options
     const signal = AbortSignal.any([this.#leaving.signal, this.#overdue.signal])
     for (let attempt = 0; ; attempt++) {
