@@ -130,7 +130,8 @@ export class Tally implements Counts {
     if (isFailing(successor)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
-    if (!isStranded || !this.#course.freshness.isCurrent(serving.task)) this.open++
+    if (this.#course.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
+    else this.open++
     if (this.#isOverdue(successor)) this.overdue.push(successor)
     else this.exchanges.push({ ...serving, successor, isUnplaced })
   }
