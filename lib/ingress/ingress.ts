@@ -8,7 +8,7 @@ import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import { RouteTable } from '../discovery/route-table.js'
 import type { Unit } from '../drivers/driver.js'
-import { hasOwnAddress } from '../model/port.js'
+import { drainMs, hasOwnAddress, isReachable } from '../model/port.js'
 import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Call } from './channel.js'
@@ -30,8 +30,6 @@ export interface IngressWorld {
   readonly random: Random
 }
 
-/** How long open connections may delay the stop signal of their task. */
-const drainMs = 30_000
 /** A task starts without the check of its published ports if the proxy has not answered within this time. */
 const checkMs = 10_000
 /** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
@@ -102,7 +100,7 @@ export class Ingress implements TaskTraffic {
   }
 
   open(task: AssignedTask, unit: Unit): void {
-    if (task.spec.ports === undefined && task.spec.image === undefined) return
+    if (!isReachable(task.spec)) return
     this.#ports.claim(task)
     const local = localTaskOf(task, unit)
     this.#tasks.set(task.id, local)
@@ -251,10 +249,10 @@ function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<
     return { ...port, at, isProxied: !isIsolated && port.published !== undefined && port.published !== own }
   })
   // A container without an address must not be looked for on the node's own ports.
-  const isReachable = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
+  const hasAddress = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
   return {
     service,
-    ports: isReachable ? ports : [],
+    ports: hasAddress ? ports : [],
     ownHost: isIsolated && unit.forwardedPorts === undefined ? unit.host : undefined,
   }
 }

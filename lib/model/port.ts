@@ -44,6 +44,14 @@ interface Networking {
   readonly ports?: readonly TaskPort[]
 }
 
+/** How long open connections may delay the stop signal of their task. */
+export const drainMs = 30_000
+
+/** True if proxies pass connections to such a task, so that it is drained before it stops. */
+export function isReachable({ image, ports }: Networking): boolean {
+  return image !== undefined || ports !== undefined
+}
+
 /** True for a container with an address of its own. All other tasks listen on the ports of their node. */
 export function hasOwnAddress({ image, container }: Networking): boolean {
   return image !== undefined && container?.networkMode !== 'host'

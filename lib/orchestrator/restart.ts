@@ -6,6 +6,7 @@
 
 import { meetsConstraints } from '../model/constraints.js'
 import { awaitedUntilMs } from '../model/outliving.js'
+import { drainMs, isReachable } from '../model/port.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { endedWithNode, isTerminal, stoppedMessage, type Task, wasDisplaced } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
@@ -161,8 +162,9 @@ export function startsAtMs(
     if (isOver(task) || nodeIsGone(view, task)) continue
     // An unplaced predecessor is about to be shut down and will never run.
     if (task.node === undefined) continue
-    const stopGraceMs = view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0
-    at = Math.max(at, Math.max(createdAtMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopGraceMs + killTimeMs))
+    const template = view.spec(task.service, task.specVersion)?.task
+    const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
+    at = Math.max(at, Math.max(createdAtMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs))
   }
   return at
 }
