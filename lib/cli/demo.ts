@@ -20,7 +20,7 @@ export async function runDemo({ script, format, keep }: DemoOptions): Promise<nu
   // The demo owns its process: its five peers must not outlive it.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(name, () => ending.abort(new Error(`interrupted by ${name}`)))
-  const { checks, ms } = await playStory(
+  const { checks, ms, requests } = await playStory(
     (text) => words.write(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(5)}s  ${text}\n`),
     kept,
     ending.signal,
@@ -28,7 +28,7 @@ export async function runDemo({ script, format, keep }: DemoOptions): Promise<nu
   const failed = checks.filter(({ ok }) => !ok)
   for (const { name, why } of failed) process.stderr.write(`check failed: ${name}: ${why}\n`)
   const counts = { passed: checks.length - failed.length, failed: failed.length }
-  if (format === 'json') process.stdout.write(`${JSON.stringify({ checks: counts, ms })}\n`)
+  if (format === 'json') process.stdout.write(`${JSON.stringify({ checks: counts, ms, requests })}\n`)
   else process.stdout.write(`${counts.passed} checks passed, ${counts.failed} failed\n`)
   if (ending.signal.aborted) return exitCodes.interrupted
   return failed.length === 0 ? exitCodes.done : exitCodes.failed

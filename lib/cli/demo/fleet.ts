@@ -41,6 +41,8 @@ const readyTimeoutMs = 30_000
 export class Fleet implements AsyncDisposable {
   readonly dir: string
   readonly machines: Machine[] = []
+  /** When `kill` last ended a peer, by `performance.now()`. */
+  lastKillMs = Number.NEGATIVE_INFINITY
   readonly #janitor: ChildProcess
   readonly #keep: boolean
   /** Every process ever seen in this fleet, for the final check that none is left. */
@@ -97,11 +99,12 @@ export class Fleet implements AsyncDisposable {
     this.noteProcesses()
     const gone = once(child, 'exit')
     child.kill('SIGKILL')
+    this.lastKillMs = performance.now()
     await gone
     machine.process = undefined
   }
 
-  /** Cuts the machine off from the network, like a dead switch. Its process and its tasks keep running. */
+  /** Cuts the machine's links and datagrams, like a dead switch. Its process, its tasks and its open tunnels keep running. */
   async silence(machine: Machine): Promise<void> {
     await this.#order(machine, 'silent')
   }

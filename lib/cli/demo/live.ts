@@ -4,6 +4,7 @@ import { Fleet, type Machine } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
 import { drawPicture, type Place, paint } from './screen.js'
 import { type DemoCluster, deployWeb, foundCluster } from './story.js'
+import { describeCounts, Traffic } from './traffic.js'
 
 const refreshMs = 250
 const askMs = 2_000
@@ -13,6 +14,7 @@ const service = 'demo_web'
 /** What is known of the cluster at this moment; `cluster` is there once it is founded. */
 interface Scene {
   cluster: DemoCluster | undefined
+  traffic?: Traffic
   status: Status | undefined
   nodes: readonly Node[]
   tasks: readonly Task[]
@@ -46,8 +48,10 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
     const founded = await beforeAbort(foundCluster(fleet, say), ending.signal)
     if (founded === undefined) return 130
     scene.cluster = founded.cluster
-    await deployWeb(founded.cluster)
-    say('web created, 5 replicas')
+    scene.traffic = await Traffic.open(fleet)
+    await deployWeb(founded.cluster, scene.traffic)
+    say(`web created, 5 replicas, on ${scene.traffic.url}`)
+    scene.traffic.start().catch((error: unknown) => say(messageOf(error)))
     await watchUntilEnded(founded.cluster, stage)
     return 0
   } catch (error) {
@@ -55,6 +59,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
     return 1
   } finally {
     clearInterval(redraw)
+    scene.traffic?.stop()
     if (interactive) {
       keyboard.setRawMode(false)
       keyboard.pause()
@@ -74,10 +79,11 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
   const scene: Scene = { cluster: undefined, status: undefined, nodes: [], tasks: [] }
   const draw = (): void => {
     if (!interactive) return
-    const { status, nodes, tasks } = scene
+    const { status, nodes, tasks, traffic } = scene
+    const requests = traffic && `${traffic.url} · ${describeCounts(traffic.total)}`
     const places = fleet.machines.map((machine) => placeOf(fleet, machine))
     const size = { width: out.columns ?? 100, height: out.rows ?? 30 }
-    out.write(paint(drawPicture({ status, places, nodes, tasks, events, nowMs: Date.now(), ...size })))
+    out.write(paint(drawPicture({ status, places, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
   const say = (text: string): void => {
     if (events.at(-1)?.text === text) return

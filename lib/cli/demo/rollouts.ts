@@ -5,7 +5,7 @@ import { allAnswer, running, since } from './observe.js'
 import type { Stage } from './story.js'
 
 const service = 'demo_web'
-/** The example server chooses a free port itself, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
+/** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
 const update = { order: 'start-first', monitorMs: 500 } as const
 const lastWords = 'cannot read its settings'
 

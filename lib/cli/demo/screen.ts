@@ -19,6 +19,8 @@ export interface Picture {
   readonly nodes: readonly Node[]
   readonly tasks: readonly Task[]
   readonly events: readonly { readonly atMs: number; readonly text: string }[]
+  /** The line about the published port. */
+  readonly requests?: string | undefined
   readonly nowMs: number
   /** Columns and rows of the terminal; no line is longer, and there are no more lines. */
   readonly width: number
@@ -40,7 +42,7 @@ const eventsLeast = 2
 export function drawPicture(picture: Picture): readonly string[] {
   const { width, height } = picture
   const nodes = nodeLines(picture)
-  // The headline, the keys and three blank lines always show. The task table shrinks first, down to the node table's height.
+  // The headline, the requests, the keys and two blank lines always show. The task table shrinks first, down to the node table's height.
   const room = Math.max(0, height - 5)
   const tasks = clip(taskLines(picture), Math.max(nodes.length, room - eventsLeast))
   const left = Math.max(...nodes.map((line) => line.length)) + 4
@@ -52,7 +54,7 @@ export function drawPicture(picture: Picture): readonly string[] {
     .slice(picture.events.length - Math.min(shown, picture.events.length))
     .map(({ atMs, text }) => ` ${(atMs / 1_000).toFixed(1).padStart(5)}s  ${text}`)
   const foot = keys.length < width ? keys : keysShort
-  const lines = [headline(picture), '', ...both, '', ...events, '', ` ${foot}`]
+  const lines = [headline(picture), picture.requests ?? '', ...both, '', ...events, '', ` ${foot}`]
   return lines.slice(0, height).map((line) => line.slice(0, width))
 }
 

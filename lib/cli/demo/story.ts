@@ -7,6 +7,7 @@ import { Fleet } from './fleet.js'
 import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
+import { describeCounts, type RequestCounts, Traffic } from './traffic.js'
 
 export type DemoCluster = Cluster & AsyncDisposable
 
@@ -36,6 +37,7 @@ export interface Check {
 export interface StoryResult {
   readonly checks: readonly Check[]
   readonly ms: StoryTimes
+  readonly requests: RequestCounts
 }
 
 export const stackFile = packageFile('examples', 'web', 'stack.yaml')
@@ -67,9 +69,9 @@ export async function foundCluster(
   return { cluster, leaderMs }
 }
 
-export async function deployWeb(cluster: Cluster): Promise<void> {
+export async function deployWeb(cluster: Cluster, { port }: Traffic): Promise<void> {
   const { services } = await loadStack(stackFile, { stack: 'demo' })
-  for (const spec of services) await cluster.services.create(spec)
+  for (const spec of services) await cluster.services.create({ ...spec, ports: [port] })
 }
 
 /** Plays the story once and checks every step. An abort fails the current step, and cleanup still runs. */
@@ -84,6 +86,8 @@ export async function playStory(
     signal.addEventListener('abort', () => reject(signal.reason), { once: true })
   })
   interrupted.catch(() => undefined) // an abort between two checks is seen by the next check
+  const fleet = await Fleet.open(keep)
+  const traffic = await Traffic.open(fleet)
   const check = async (name: string, claim: () => Promise<string | undefined>): Promise<void> => {
     let why: string | undefined
     try {
@@ -92,13 +96,15 @@ export async function playStory(
     } catch (error) {
       why = messageOf(error)
     }
+    const requests = await traffic.endChapter()
+    why ??= requests.fault
+    const counts = requests.sent === 0 ? '' : ` (${describeCounts(requests)})`
     checks.push({ name, ok: why === undefined, why: why ?? '' })
-    say(why === undefined ? `✔ ${name}` : `✖ ${name}: ${why}`)
+    say(why === undefined ? `✔ ${name}${counts}` : `✖ ${name}: ${why}`)
     if (why !== undefined) throw new CheckFailed(name)
   }
   // Measure from the start of the process, because the user also waits for the code to load.
   const startedMs = 0
-  const fleet = await Fleet.open(keep)
   let cluster: DemoCluster | undefined
   try {
     await check('a cluster of five is founded', async () => {
@@ -107,10 +113,11 @@ export async function playStory(
       ms.leader = Math.round(founded.leaderMs)
       return undefined
     })
-    if (cluster !== undefined) await playOn({ fleet, cluster, ms, check, startedMs })
+    if (cluster !== undefined) await playOn({ fleet, cluster, ms, check, startedMs }, traffic)
   } catch (error) {
     if (!(error instanceof CheckFailed)) checks.push({ name: 'the story plays to its end', ok: false, why: messageOf(error) })
   } finally {
+    traffic.stop()
     await cluster?.[Symbol.asyncDispose]()
     fleet.noteProcesses()
     await fleet.stop()
@@ -121,7 +128,7 @@ export async function playStory(
     ok: left.length === 0,
     why: left.map(({ pid }) => `process ${pid} still runs`).join(', '),
   })
-  return { checks, ms }
+  return { checks, ms, requests: traffic.total }
 }
 
 /** The state that all steps of the story share. */
@@ -133,13 +140,17 @@ export interface Stage {
   check(name: string, claim: () => Promise<string | undefined>): Promise<void>
 }
 
-async function playOn({ fleet, cluster, ms, startedMs, check }: Stage & { readonly startedMs: number }): Promise<void> {
+async function playOn(
+  { fleet, cluster, ms, startedMs, check }: Stage & { readonly startedMs: number },
+  traffic: Traffic,
+): Promise<void> {
   await check('5 of 5 are running and each answers over HTTP', async () => {
-    await deployWeb(cluster)
+    await deployWeb(cluster, traffic)
     await running(cluster, fleet, 5)
     ms.allRunning = since(startedMs)
     return await allAnswer(cluster)
   })
+  await check(`they share the published port ${traffic.url}`, () => traffic.start().then(() => undefined))
   const acknowledged = new Map<string, string>()
   const write = async (key: string): Promise<void> => {
     await cluster.kv.put(key, key)
