@@ -11,7 +11,7 @@ import { displacedMessage, isTerminal, type Task } from '../model/task.js'
 import { maySuit, type SpecReader, specReader } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { fencesItself } from './fencing.js'
-import type { PlanStep } from './plan.js'
+import { nothing, type PlanStep } from './plan.js'
 import { isMeantToRun, isServing, movesWithinBudget } from './task-facts.js'
 
 /** Plans every ready and active node, one per step. */
@@ -19,7 +19,11 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
   const specOf = specReader(view)
   for (const node of [...view.nodes()]) {
     if (node.state !== 'ready' || node.availability !== 'active') continue
-    const out = isInOrder(view, node, specOf) ? [] : displaced(view, node, specOf)
+    if (isInOrder(view, node, specOf)) {
+      yield nothing
+      continue
+    }
+    const out = displaced(view, node, specOf)
     // A self-fencing task must never run twice, so its replacement waits until the node reports that the task has stopped.
     const stopped = out.filter((task) => fencesItself(view, task)).map(({ handle }) => handle)
     const updates = out.filter((task) => !fencesItself(view, task)).map(rejection)

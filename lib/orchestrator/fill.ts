@@ -71,6 +71,7 @@ export class SlotFiller {
 
   /** If the answer is no, the planner is woken when it may change. */
   #mayStart(predecessors: readonly Task[], startAfterMs: number | undefined, createdAtMs: number): boolean {
+    if (predecessors.length === 0 && startAfterMs === undefined) return true
     const { view, nowMs } = this.#course
     const atMs = Math.max(
       startsAtMs(view, predecessors, startAfterMs, createdAtMs),

@@ -50,11 +50,10 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
 }
 
 /** A steady slot has nothing to delete unless its history is too long. */
-function slotsToTidy(view: View, service: string, history: number): Uint32Array {
+function slotsToTidy(view: View, service: string, history: number): Iterable<number> {
   const { unsteady, histories } = view.census(service)
-  const slots = [...unsteady]
-  for (const [length, some] of histories) if (length > history) for (const slot of some) slots.push(slot)
-  return new Uint32Array(slots).sort()
+  const crowded = [...histories].filter(([length]) => length > history)
+  return crowded.length === 0 ? unsteady : new Uint32Array([...unsteady, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
 }
 
 function removal(tasks: readonly Task[]): PlanStep {
@@ -68,6 +67,7 @@ function mayGo(view: View, task: Task): boolean {
 }
 
 function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSpec, history: number): Task[] {
+  if (tasks.every(isMeantToRun)) return []
   const kept = tasks.filter((task) => task.desired !== 'remove')
   const gone = tasks.filter((task) => task.desired === 'remove' && mayGo(view, task))
   // Always keep the last attempt, because it determines what the slot needs next.

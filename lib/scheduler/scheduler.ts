@@ -89,7 +89,8 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   for (const { service, tasks } of groups) {
     for (const handle of tasks) {
       const task = view.task(handle)
-      if (task === undefined || isHomeless(view, view.tasksOfSlot(service, task.slot))) homeless.add(handle)
+      if (task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(service, task.slot)))
+        homeless.add(handle)
       if (++rows > rowsPerStep) {
         rows = 0
         yield nothing

@@ -69,14 +69,8 @@ export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>
     if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
     const [home] = homesOfTask(draft.tables, task)
     if (!claimVolumes(draft, task, node)) continue
-    observed(
-      draft,
-      { ...task, node: node.id },
-      {
-        state: 'assigned',
-        message: `placed on ${node.name}${home === undefined ? '' : `, which has the volume ${home.volume}`}`,
-      },
-    )
+    const message = `placed on ${node.name}${home === undefined ? '' : `, which has the volume ${home.volume}`}`
+    observed(draft, task, { state: 'assigned', message }, node.id)
   }
 }
 
@@ -84,8 +78,10 @@ export function desireTasks(draft: Draft, { tasks, desired }: OpOf<'tasks.desire
   for (const handle of tasks) {
     const task = draft.tables.task(handle)
     if (task === undefined || rank(desired) <= rank(task.desired)) continue
-    const stop = desired === 'shutdown' && isBeingRelieved(draft, task) ? { stopAtMs: draft.atMs } : undefined
-    draft.write({ kind: 'task', key: handle, record: { ...task, desired, version: draft.version, ...stop } })
+    const record: Task = { ...task, desired, version: draft.version }
+    // On Node 20, a spread with a further key would give every record a hidden class of its own.
+    const isTimed = desired === 'shutdown' && isBeingRelieved(draft, task)
+    draft.write({ kind: 'task', key: handle, record: isTimed ? Object.assign({}, record, { stopAtMs: draft.atMs }) : record })
   }
 }
 
@@ -129,9 +125,10 @@ export function removeTasks(draft: Draft, { tasks }: OpOf<'tasks.remove'>): void
   for (const service of services) forgetSlotsIfUnused(draft, service)
 }
 
-function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<TaskObservation, 'task'>): void {
+function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<TaskObservation, 'task'>, node = task.node): void {
   const record: Task = {
     ...task,
+    node,
     observed: state,
     message,
     exitCode: exitCode ?? task.exitCode,

@@ -58,8 +58,10 @@ class SlotSet implements Slots {
 
   change(slot: number, by: 1 | -1): void {
     if (by === -1) this.#slots.delete(slot)
-    else this.#slots.add(slot)
-    if (by === 1) this.#sorted = undefined
+    else if (!this.#slots.has(slot)) {
+      this.#slots.add(slot)
+      this.#sorted = undefined
+    }
   }
 
   *[Symbol.iterator](): Generator<number> {
