@@ -1,6 +1,7 @@
 /** What the live demo shows, as plain lines that fit the terminal. Pure. */
 import pc from 'picocolors'
 import type { Node, Task } from '../../api/types.js'
+import { isTerminal } from '../../model/task.js'
 
 /** One process of the demo at this moment. */
 export interface Place {
@@ -32,8 +33,7 @@ interface Quorum {
   readonly reachable: number
 }
 
-const keys =
-  '[k] kill the leader  [w] kill a worker  [r] revive  [+] scale up  [-] scale down  [u] update  [b] bad update  [q] quit'
+const keys = '[k] kill the leader  [w] kill a worker  [r] revive  [+] [-] scale  [u] update  [b] bad  [q] quit'
 const keysShort = 'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit'
 const eventsMax = 8
 const eventsLeast = 2
@@ -90,7 +90,8 @@ function nodeLines({ places, nodes, status }: Picture): readonly string[] {
 
 function taskLines({ tasks, nowMs }: Picture): readonly string[] {
   // A slot shows its live tasks, which are two during an exchange, or else its newest task.
-  const isLive = ({ desired, away }: Task): boolean => (desired === 'running' || desired === 'ready') && !away
+  const isLive = ({ desired, observed, away }: Task): boolean =>
+    (desired === 'running' || desired === 'ready') && !isTerminal(observed) && !away
   const hides = (other: Task, task: Task): boolean =>
     other.name === task.name && (isLive(other) || other.generation > task.generation)
   const newest = tasks.filter((task) => isLive(task) || !tasks.some((other) => hides(other, task)))
