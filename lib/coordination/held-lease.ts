@@ -125,8 +125,10 @@ export class HeldLease {
     void this.#renew()
     const other = detour?.()
     if (other !== undefined) void this.#renew(other)
+    // Also check now: the leader acts on one refusal, even if the firewall opens again a moment later.
+    const wasRefused = isRefused?.()
     await pause(clock, deathGraceMs / 2, this.signal)
-    if (isInDoubt() && (await isRefused?.()) && isInDoubt()) this.#lose('the managers refuse connections')
+    if (isInDoubt() && ((await wasRefused) || (await isRefused?.())) && isInDoubt()) this.#lose('the managers refuse connections')
   }
 
   async #renew(caller: ControlCaller = this.#world.caller): Promise<void> {

@@ -49,6 +49,15 @@ t.test('refused dials do not count against a holder behind NAT', async (t) => {
   t.ok((await takeoverMs()) > 9_500)
 })
 
+t.test('a holder that a firewall rejected for only a moment gives up before the next holder begins', async (t) => {
+  const { a, lock, takeoverMs } = await held()
+  a.network = 'rejected'
+  a.breakLink()
+  a.clock.after(100, () => Object.assign(a, { network: 'cut' }))
+  await takeoverMs()
+  t.ok(lock.signal.aborted)
+})
+
 t.test('a grant that its stream lost is sent again', async (t) => {
   const { cluster, b, lock } = await held()
   const waiting = b.app.locks.acquire('x')
