@@ -121,6 +121,7 @@ async function failoverRow(fault: 'killed' | 'cut'): Promise<Row> {
   const recover = async ({ engines: [lost, ...others], killLeader }: Cluster): Promise<number> =>
     await secondsUntilStarted(others, await countOn([lost]), fault === 'killed' ? killLeader : () => lost.machine.cutOff())
   const [ours, theirs] = await Promise.all([recover(skein), recover(swarm)])
+  process.stderr.write(`${fault}: skein ${ours} s, Swarm ${theirs} s\n`)
   return atMost(figures[fault], ours, fault === 'killed' ? 10 : 12, 's', theirs)
 }
 
