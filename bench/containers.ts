@@ -15,11 +15,11 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string' },
     replicas: { type: 'string', default: '60' },
-    runs: { type: 'string', default: '3' },
+    runs: { type: 'string', default: '2' },
     format: { type: 'string', default: 'text' },
   },
 })
-const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 3)
+const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 2)
 const replicas = Number(values.replicas)
 const failoverReplicas = 9
 const figures = {
@@ -90,7 +90,7 @@ async function countOn(engines: readonly TestEngine[], options: { all?: boolean 
   return (await Promise.all(engines.map(({ docker }) => docker.listContainers(options)))).flat().length
 }
 
-async function startOnce({ engines, create, remove }: Cluster, name: string, network?: 'names'): Promise<number> {
+async function startOnce({ engines, create, remove }: Cluster, name: string, network?: string): Promise<number> {
   const seconds = await secondsUntilStarted(engines, replicas, () => create(name, replicas, network))
   await eventually('all containers run', async () => (await countOn(engines)) === replicas)
   await remove(name)
@@ -107,9 +107,25 @@ async function startRows(): Promise<readonly Row[]> {
     theirs.push(await startOnce(swarm, `run${run}`))
     process.stderr.write(`start: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
   }
-  const named = 'the same, with names for Swarm’s containers too (overlay network, one run) (s)'
-  const withNames = async () => [timesRival(named, median(ours), await startOnce(swarm, 'named', 'names'), 1, 'less')]
-  return [timesRival(figures.start, median(ours), median(theirs), 1, 'less'), ...(await rowsOrFault(named, withNames))]
+  const [ourMedian, theirMedian] = [ours, theirs].map((seconds) => Math.round(median(seconds) * 100) / 100) as [number, number]
+  // By default only skein's containers have names, for which the engine sets up a resolver in each of them.
+  const alike = await rowsOrFault('the same on equal networks', async () => [
+    timesRival(
+      'the same, both without names: skein on the default bridge (s)',
+      await startOnce(skein, 'bare', 'bare'),
+      theirMedian,
+      1,
+      'less',
+    ),
+    timesRival(
+      'the same, both with names: Swarm on an overlay network (s)',
+      ourMedian,
+      await startOnce(swarm, 'names', 'names'),
+      1,
+      'less',
+    ),
+  ])
+  return [timesRival(figures.start, ourMedian, theirMedian, 1, 'less'), ...alike]
 }
 
 /** Both sides lose their leader at the same moment. They mostly wait, so they do not disturb each other. */
@@ -129,6 +145,6 @@ const rows: Row[] = []
 for (const name of chosen)
   rows.push(...(await rowsOrFault(figures[name], async () => (name === 'start' ? await startRows() : [await failoverRow(name)]))))
 print({ machine: before, rows }, format, [
-  `Rival: Docker Swarm. Both sides have three managers and default settings, with all files on tmpfs. The start is the median of ${runs} runs. Each fault is made once, with ${failoverReplicas} replicas.`,
+  `Rival: Docker Swarm. Both sides have three managers and default settings, with all files on tmpfs. The start is the median of ${runs} runs; a side on another network runs once. Each fault is made once, with ${failoverReplicas} replicas.`,
 ])
 process.exit(rows.every(({ ok }) => ok) ? 0 : 1)

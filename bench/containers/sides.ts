@@ -6,8 +6,8 @@ import { upInLab } from '../../test/support/lab-peer.js'
 export type Engines = readonly [leader: TestEngine, second: TestEngine, third: TestEngine]
 
 export interface Side {
-  /** Containers of skein always have names. Swarm gives names only on an overlay network, which `names` asks for. */
-  create(name: string, replicas: number, network?: 'names'): Promise<void>
+  /** Besides its default, skein has the network `bare` (the engine's default bridge), and Swarm has `names` (an overlay). */
+  create(name: string, replicas: number, network?: string): Promise<void>
   remove(name: string): Promise<void>
   /** Kills all of the first node's daemons. That node leads. */
   killLeader(): Promise<void>
@@ -27,9 +27,14 @@ export const formSkein: Former = async ([leader, ...others], image) => {
   await eventually('three managers vote', async () =>
     (await client.nodes.list()).items.every(({ raft }) => raft !== undefined && raft !== 'learner'),
   )
+  await client.networks.create({ name: 'bare', engine: { existing: 'bridge' } })
   return {
-    create: async (name, replicas) =>
-      void (await client.services.create({ name, mode: { replicas }, task: { image, command, stopSignal: 'SIGKILL' } })),
+    create: async (name, replicas, network = 'default') =>
+      void (await client.services.create({
+        name,
+        mode: { replicas },
+        task: { image, command, networks: [network], stopSignal: 'SIGKILL' },
+      })),
     remove: (name) => client.services.remove(name),
     killLeader: async () => void (await Promise.all([first.end('SIGKILL'), leader.kill()])),
     async end() {
