@@ -14,6 +14,8 @@ type Proxied = HostPort & { readonly pid: number }
 type Paths = Readonly<Record<'skein' | 'remote' | 'bare', Proxied>> & { readonly haproxy: Proxied | undefined }
 
 const turnMs = 800
+/** V8 needs about this many connections to optimise a Node proxy. Before that, each costs twice as much. */
+const warmUpConnections = 5_000
 
 export async function speed({ runs }: Settings): Promise<readonly Row[]> {
   return await withCluster(async ([near, far]) => {
@@ -30,6 +32,7 @@ export async function speed({ runs }: Settings): Promise<readonly Row[]> {
     try {
       haproxy = await startHaproxy({ host: hosts[0], port: published + 2 }, direct)
       const paths = { skein, remote, bare, haproxy }
+      for (const path of [remote, skein, bare]) for (let done = 0; done < warmUpConnections; ) done += await connections(path)
       return [
         ...(await compare('new connections/s', 'connection', paths, runs, connections)),
         ...(await latency(direct, paths)),
