@@ -7,7 +7,8 @@ import { fileURLToPath } from 'node:url'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const stamp = join(root, 'dist', '.built')
-const sources = ['lib', 'test', 'bench', 'examples', 'scripts/bundle.mjs', 'tsconfig.json', 'package.json']
+const projects = ['tsconfig.json', 'tsconfig.pages.json']
+const sources = ['lib', 'test', 'bench', 'examples', 'scripts/bundle.mjs', 'scripts/pages.mjs', ...projects, 'package.json']
 
 function newest(path) {
   const stat = statSync(path, { throwIfNoEntry: false })
@@ -26,8 +27,10 @@ if (!(process.argv.includes('--if-stale') && fresh)) {
     process.exit(1)
   }
   const startedAt = new Date()
-  const { status } = spawnSync(process.execPath, [tsc, '-p', root], { stdio: ['ignore', 2, 2] }) // stdout stays free for a benchmark's JSON
-  if (status !== 0) process.exit(status ?? 1)
+  for (const project of projects) {
+    const { status } = spawnSync(process.execPath, [tsc, '-p', join(root, project)], { stdio: ['ignore', 2, 2] }) // stdout stays free for a benchmark's JSON
+    if (status !== 0) process.exit(status ?? 1)
+  }
   const { bundle } = await import('./bundle.mjs')
   await bundle(root)
   writeFileSync(stamp, '')

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { build } from 'esbuild'
 import ts from 'typescript'
+import { bundlePages } from './pages.mjs'
 
 /** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
 const entries = {
@@ -43,6 +44,7 @@ export async function bundle(root) {
       join(out, `${name}.js`),
       `import { createRequire } from 'node:module'\n${exported} createRequire(import.meta.url)('${name}')\n`,
     )
+  await bundlePages(root)
   const members = join(root, 'dist', 'bench', 'overlay')
   for (const name of readdirSync(members)) if (name.endsWith('.cache')) rmSync(join(members, name))
   // Code that is loaded from V8's code cache cannot use `import()`.
