@@ -155,7 +155,13 @@ export class Agent implements AsyncDisposable {
     // The description travels only in a registration.
     const statusChanged = (): void => (this.#stopped === undefined ? this.registerAnew() : undefined)
     for (const driver of this.#registry.all())
-      driver.attach?.({ node, dir: driverDir?.(driver.name), logger: this.#logger, statusChanged })
+      driver.attach?.({
+        node,
+        dir: driverDir?.(driver.name),
+        logger: this.#logger,
+        statusChanged,
+        names: this.#options.traffic?.names,
+      })
     await this.#worker.open()
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping

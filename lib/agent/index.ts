@@ -6,5 +6,5 @@
  * @module
  */
 export { Agent, type AgentLink, type AgentOptions, type AgentStopOptions } from './agent.js'
-export type { TaskTraffic } from './task-traffic.js'
+export type { TaskNames, TaskTraffic } from './task-traffic.js'
 export type { TaskWitness } from './task-witness.js'

@@ -213,6 +213,9 @@ const assignedTask: Reader<AssignedTask> = object({
   desired: oneOf('ready', 'running', 'shutdown', 'remove'),
   spec: taskSpec,
   ownPorts: optional(array(natural)),
+  serviceVariables: optional(
+    array(object({ variable: string, service: string, portName: optional(string), localPort: natural })),
+  ),
 })
 
 const taskReport: Reader<TaskReport> = object({

@@ -15,7 +15,7 @@ import { type DesiredState, isTerminal, neverStartedMessage } from '../model/tas
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
-import { type TaskTraffic, withOwnPorts } from './task-traffic.js'
+import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
 
@@ -93,6 +93,7 @@ export class TaskRunner {
   #unit: Unit | undefined
   #desireChanged: Deferred<void> = deferred()
   #ownPorts: AssignedTask['ownPorts']
+  #serviceVariables: AssignedTask['serviceVariables']
   #drained: Promise<void> | undefined
   #halted: string | undefined
   #fenced: string | undefined
@@ -110,7 +111,12 @@ export class TaskRunner {
 
   /** The assignment with the current desired state. */
   get task(): AssignedTask {
-    return { ...this.#options.task, desired: this.#desired, ...(this.#ownPorts && { ownPorts: this.#ownPorts }) }
+    return {
+      ...this.#options.task,
+      desired: this.#desired,
+      ...(this.#ownPorts && { ownPorts: this.#ownPorts }),
+      ...(this.#serviceVariables && { serviceVariables: this.#serviceVariables }),
+    }
   }
 
   get unit(): Unit | undefined {
@@ -250,6 +256,8 @@ export class TaskRunner {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
       if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
+      const names = this.#options.traffic?.names
+      if (names !== undefined) this.#serviceVariables = await names.variablesOf(task, signal)
       work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
       return { type: 'prepared' }
@@ -439,6 +447,6 @@ export function assignedOf(
   { secrets, configs }: TaskPayloads = { secrets: new Map(), configs: new Map() },
 ): Assigned {
   const { id, service, serviceName, slot } = task
-  const spec = withOwnPorts(filledSpec(task, node), task.ownPorts)
+  const spec = withServiceVariables(withOwnPorts(filledSpec(task, node), task.ownPorts), task.serviceVariables)
   return { id, service, serviceName, slot: String(slot), spec, secrets, configs }
 }

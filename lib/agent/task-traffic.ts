@@ -1,10 +1,12 @@
 import type { AssignedTask } from '../api/session.js'
+import type { ContainerNames } from '../drivers/container-names.js'
 import type { Unit } from '../drivers/driver.js'
 import { variableOf } from '../model/port.js'
-import type { RouteUpdate } from '../model/service-route.js'
+import type { RouteUpdate, ServiceVariable } from '../model/service-route.js'
 
 /** Carries connections to the tasks of this node. For each task the calls come in the order below; any but `close` may be skipped. */
 export interface TaskTraffic {
+  readonly names?: TaskNames
   /** Called before the assignments that came in the same message are applied. */
   setRoutes(update: RouteUpdate): void
   /** Returns the number on which the task shall listen, for each of its ports. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
@@ -17,6 +19,22 @@ export interface TaskTraffic {
   drain(task: string, signal: AbortSignal): Promise<void> | undefined
   /** The task has ended. */
   close(task: string): void
+}
+
+/** Lets the tasks of this node find services. */
+export interface TaskNames extends ContainerNames {
+  /** Opens the task's local addresses of services, until `close`. Undefined if it gets none. */
+  variablesOf(task: AssignedTask, signal: AbortSignal): Promise<AssignedTask['serviceVariables']>
+}
+
+/** A variable that the spec sets itself keeps its value. */
+export function withServiceVariables(
+  spec: AssignedTask['spec'],
+  variables: readonly ServiceVariable[] | undefined,
+): AssignedTask['spec'] {
+  if (variables === undefined) return spec
+  const addresses = Object.fromEntries(variables.map(({ variable, localPort }) => [variable, `127.0.0.1:${localPort}`]))
+  return { ...spec, env: { ...addresses, ...spec.env } }
 }
 
 /** Fills in the targets that the node chose, and their variables. `PORT` is the unnamed one of these ports, or else the first. */

@@ -1,6 +1,6 @@
 import type { NodeDescription } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
-import type { RouteUpdate } from '../model/service-route.js'
+import type { RouteUpdate, ServiceVariable } from '../model/service-route.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 
 /**
@@ -78,6 +78,8 @@ export interface AssignedTask {
   readonly spec: ResolvedServiceSpec['task']
   /** The numbers on which the task listens, one for each of `spec.ports`. The worker adds them when it prepares the task. */
   readonly ownPorts?: readonly number[] | undefined
+  /** The worker adds these too. */
+  readonly serviceVariables?: readonly ServiceVariable[] | undefined
 }
 
 /** A secret or config that tasks of the node need. */

@@ -4,6 +4,7 @@
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
+import type { Agent } from 'node:http'
 import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
 import type { EngineNetwork } from '../model/network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
@@ -502,7 +503,22 @@ export interface Endpoints {
    * aborts or the peer stops.
    */
   watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
+  /** One eligible endpoint, a different one in turn. Undefined if there is none. @param service `shop_web`, `web.shop` or an id. */
+  pick(service: string): Endpoint | undefined
+  /**
+   * A loopback address that passes each TCP connection to a healthy task on any node, until the peer stops.
+   * @param port A port's name, or the number on which the tasks listen. Default: the unnamed port, or else the first.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
+   */
+  address(service: string, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
+  /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/names.md. */
+  agent(): Agent
+  /** As `agent`, for `fetch('http://web/', { dispatcher })`. */
+  dispatcher(): FetchDispatcher
 }
+
+/** The `dispatcher` option of Node's `fetch`. The DOM's types do not have that option. */
+export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatcher } ? NonNullable<Dispatcher> : object
 
 export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
   /** Standard input, and new sizes of the terminal. Default: no input. */

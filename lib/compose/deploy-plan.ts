@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ServiceSpec } from '../model/service.js'
+import { stackLabel } from '../model/stack-label.js'
 
 /** The label that says which stack a service belongs to; Docker's, so that tools that know it keep working. */
-export const namespaceLabel = 'com.docker.stack.namespace'
+export const namespaceLabel = stackLabel
 
 /** What a deploy does, in the order it is to be done. */
 export interface DeployPlan<Current> {

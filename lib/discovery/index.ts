@@ -7,3 +7,5 @@
 export { Balancer, type Choice } from './balancer.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { RouteTable } from './route-table.js'
+export { namesOn, portByName, portByNumber } from './service-names.js'
+export { stackOf, variablesFor } from './service-variables.js'

@@ -1,4 +1,5 @@
 import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
+import { fullNamesOf } from './service-names.js'
 
 /** A node's copy of the routes. It stays as it is while no manager can be reached. */
 export class RouteTable {
@@ -8,9 +9,12 @@ export class RouteTable {
   /** Caches `ready`, which is called for every connection. */
   readonly #ready = new Map<string, readonly TaskRoute[]>()
   readonly #observers = new Set<(update: RouteUpdate) => void>()
+  /** Caches `named`. */
+  #byName: Map<string, ServiceRoute> | undefined
 
   apply(update: RouteUpdate): void {
     const removed = update.isComplete ? this.#missingFrom(update) : update.removed
+    if (update.services.length > 0 || removed.some((id) => this.#services.has(id))) this.#byName = undefined
     for (const id of removed) this.#remove(id)
     for (const service of update.services) this.#services.set(service.id, service)
     for (const task of update.tasks) {
@@ -39,6 +43,12 @@ export class RouteTable {
 
   service(id: string): ServiceRoute | undefined {
     return this.#services.get(id)
+  }
+
+  /** By `shop_web` or `web.shop`, in any case. */
+  named(name: string): ServiceRoute | undefined {
+    this.#byName ??= new Map(this.services().flatMap((service) => fullNamesOf(service).map((each) => [each, service])))
+    return this.#byName.get(name.toLowerCase())
   }
 
   task(id: string): TaskRoute | undefined {

@@ -1,8 +1,11 @@
 /** Derives the routes from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
+import type { Endpoint } from '../api/types.js'
 import { isFailing } from '../model/health.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
 import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
+import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'
 import type { View } from '../store/view.js'
@@ -31,6 +34,17 @@ export class RouteSource {
       else if (change.kind === 'node' && change.was !== undefined)
         for (const task of view.tasksOfNode(change.was.id)) this.#readTask(view, task)
     }
+    return this.#version > before
+  }
+
+  get isEmpty(): boolean {
+    return this.#services.size === 0
+  }
+
+  /** Takes the ports that a task's node has chosen. They are not in the tables. Returns whether a route changed. */
+  setPorts({ task, node, ports }: Pick<Endpoint, 'task' | 'node' | 'ports'>): boolean {
+    const [route, before] = [this.#tasks.get(task), this.#version]
+    if (route?.node === node && ports.length > 0) this.#set(this.#tasks, task, { ...route, ports })
     return this.#version > before
   }
 
@@ -66,7 +80,9 @@ export class RouteSource {
 
   #readTask(view: View, changed: Task): void {
     const task = this.#services.has(changed.service) ? view.task(changed.handle) : undefined
-    this.#set(this.#tasks, taskId(changed), task && taskRouteOf(view, task))
+    const route = task && taskRouteOf(view, task)
+    const ports = route && this.#tasks.get(route.id)?.ports
+    this.#set(this.#tasks, taskId(changed), route && { ...route, ...(ports && { ports }) })
   }
 
   #set<Route>(routes: Map<string, Route>, id: string, route: Route | undefined): void {
@@ -83,7 +99,12 @@ function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (spec === undefined || (spec.ports === undefined && spec.task.image === undefined)) return undefined
-  return { id, name: spec.name, networks: spec.task.networks, ports: spec.ports ?? [] }
+  return { id, name: spec.name, ...otherNamesOf(spec), networks: spec.task.networks, ports: spec.ports ?? [] }
+}
+
+function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<ServiceRoute, 'stack' | 'aliases'> {
+  const [stack, aliases] = [labels[stackLabel], task.container?.aliases]
+  return { ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }), ...(aliases && { aliases }) }
 }
 
 function taskRouteOf(view: View, task: Task): TaskRoute | undefined {

@@ -9,6 +9,7 @@ import {
   type SessionOpened,
   type TaskReport,
 } from '../api/session.js'
+import type { Endpoints } from '../api/types.js'
 import type { Rows, TaskRow } from '../api/worker-rows.js'
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
@@ -56,6 +57,8 @@ export interface DispatcherWorld {
   readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
   readonly rows?: Rows<TaskRow> | undefined
+  /** The source of `TaskRoute.ports`. */
+  readonly watchEndpoints?: Endpoints['watch'] | undefined
 }
 
 type NodeStatus = Extract<Op, { op: 'node.status' }>
@@ -95,6 +98,7 @@ export class Term {
   readonly #ending = new AbortController()
   readonly #routes = new RouteSource()
   #cancelRoutes: (() => void) | undefined
+  #followsPorts = false
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
 
@@ -146,6 +150,7 @@ export class Term {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
     this.#routes.begin(store.view())
+    void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
     this.#confirmation?.begin(this.#world.settings().heartbeatMs)
@@ -348,7 +353,17 @@ export class Term {
     if (this.#routes.apply(this.#world.store.view(), changes)) this.#sendRoutesSoon()
   }
 
+  /** Begins with the first route, so that a cluster without routes does not pay for the watch. */
+  async #followPorts(): Promise<void> {
+    if (this.#followsPorts || this.#routes.isEmpty) return
+    this.#followsPorts = true
+    const { signal } = this.#ending
+    for await (const changes of this.#world.watchEndpoints?.({ signal }) ?? [])
+      for (const { next } of changes) if (next && !signal.aborted && this.#routes.setPorts(next)) this.#sendRoutesSoon()
+  }
+
   #sendRoutesSoon(): void {
+    void this.#followPorts()
     this.#cancelRoutes ??= this.#world.clock.after(routesMs, () => {
       this.#cancelRoutes = undefined
       for (const node of this.#streams.keys()) this.#wake(node)

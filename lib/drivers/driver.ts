@@ -2,6 +2,7 @@ import type { Logger } from '../base/logger.js'
 import type { HealthCheck } from '../model/health.js'
 import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
+import type { ContainerNames } from './container-names.js'
 import type { EngineStore } from './engine-store.js'
 
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
@@ -35,6 +36,8 @@ export interface DriverHost {
   /** A path in the peer's data directory that this driver may create and use. Undefined if the peer has no directory. */
   readonly dir: string | undefined
   readonly logger: Logger
+  /** Serves the names of services on the bridges of containers. */
+  readonly names?: ContainerNames | undefined
   /** Reports that `status` now returns something else. */
   statusChanged(): void
 }

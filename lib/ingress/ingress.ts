@@ -1,4 +1,5 @@
 /** The peer's side of the ingress: holds the routes and the local tasks, and keeps a proxy running while one is needed. */
+
 import type { TaskTraffic } from '../agent/index.js'
 import type { AssignedTask } from '../api/session.js'
 import type { Clock } from '../base/clock.js'
@@ -12,14 +13,15 @@ import { drainMs, hasOwnAddress, isReachable } from '../model/port.js'
 import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Call } from './channel.js'
+import { type NamesWorld, NodeNames } from './node-names.js'
 import type { LocalTask } from './proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
 import { type StartedProxy, startProxy } from './start-proxy.js'
-import { type Member, surroundingsOf } from './surroundings.js'
+import { type Member, type Surroundings, surroundingsOf } from './surroundings.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { type Ticket, Tickets } from './tickets.js'
 
-export interface IngressWorld {
+export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   readonly identity: ProxyIdentity
   /** The host:port that this peer advertises. */
   address(): string
@@ -39,6 +41,7 @@ const membersMs = 20
 
 export class Ingress implements TaskTraffic {
   readonly routes = new RouteTable()
+  readonly names: NodeNames
   readonly #world: IngressWorld
   readonly #ports: TaskPorts
   readonly #tickets: Tickets
@@ -49,6 +52,8 @@ export class Ingress implements TaskTraffic {
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
   #metrics: Readonly<Record<string, number>> = {}
+  /** Cached until the membership changes. */
+  #silentNodes: ReadonlySet<string> | undefined
   #isStopping = false
   #areMembersDue = false
   #unobserve: (() => void) | undefined
@@ -56,6 +61,14 @@ export class Ingress implements TaskTraffic {
   constructor(world: IngressWorld) {
     this.#world = world
     this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
+    this.names = new NodeNames({
+      ...world,
+      routes: this.routes,
+      ports: this.#ports,
+      call: this.call,
+      atMost: (timeoutMs, answer, signal) => this.#atMost(timeoutMs, answer, signal),
+      silentNodes: () => (this.#silentNodes ??= this.#surroundings().silentNodes),
+    })
     this.#tickets = new Tickets({
       pool: world.pool,
       clock: world.clock,
@@ -100,6 +113,7 @@ export class Ingress implements TaskTraffic {
   }
 
   open(task: AssignedTask, unit: Unit): void {
+    this.names.hold(task)
     if (!isReachable(task.spec)) return
     this.#ports.claim(task)
     const local = localTaskOf(task, unit)
@@ -123,6 +137,7 @@ export class Ingress implements TaskTraffic {
 
   close(task: string): void {
     this.#ports.release(task)
+    this.names.release(task)
     if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
     this.#retireIfUnused()
   }
@@ -155,6 +170,7 @@ export class Ingress implements TaskTraffic {
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#unobserve?.()
+    this.names.clients.pool.stop()
     await this.#retire()
     await Promise.all([...this.#started].map(({ ended }) => ended))
     this.#overdue.abort()
@@ -177,12 +193,14 @@ export class Ingress implements TaskTraffic {
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
     this.#send('setRoutes', this.routes.snapshot())
+    this.names.resend()
   }
 
   #peerCalls(): PeerCalls {
     return {
       fetchTicket: (node, address) => this.#tickets.fetch(node, address),
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
+      taskLeft: (task) => this.names.clients.pool.leave(task),
       report: (metrics) => {
         this.#metrics = metrics
       },
@@ -200,6 +218,7 @@ export class Ingress implements TaskTraffic {
   }
 
   #retireIfUnused(): void {
+    if (this.names.needsProxy) return
     if (this.#proxy !== undefined && this.#tasks.size === 0 && this.routes.services().length === 0) void this.#retire()
   }
 
@@ -212,6 +231,7 @@ export class Ingress implements TaskTraffic {
   }
 
   async #sendMembersSoon(): Promise<void> {
+    this.#silentNodes = undefined
     if (this.#proxy === undefined || this.#areMembersDue) return
     this.#areMembersDue = true
     await pause(this.#world.clock, membersMs, this.#overdue.signal)
@@ -220,9 +240,13 @@ export class Ingress implements TaskTraffic {
   }
 
   #sendMembers(): void {
+    this.#send('setSurroundings', this.#surroundings())
+  }
+
+  #surroundings(): Surroundings {
     const { identity, address, membership, options } = this.#world
     const self = { id: identity.node, address: address() }
-    this.#send('setSurroundings', surroundingsOf(self, membership.members(), options.publishAddress))
+    return surroundingsOf(self, membership.members(), options.publishAddress)
   }
 
   /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */

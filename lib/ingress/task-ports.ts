@@ -42,7 +42,7 @@ export class TaskPorts {
     const byVariable = new Map<string, number>()
     const numbers: number[] = []
     for (const port of spec.ports ?? []) {
-      const number = port.target ?? byVariable.get(variableOf(port)) ?? directPort(spec, port) ?? (await this.#free(id))
+      const number = port.target ?? byVariable.get(variableOf(port)) ?? directPort(spec, port) ?? (await this.free(id))
       if (port.target === undefined) byVariable.set(variableOf(port), number)
       numbers.push(number)
     }
@@ -62,7 +62,8 @@ export class TaskPorts {
     for (const [port, owner] of this.#given) if (owner === task) this.#given.delete(port)
   }
 
-  async #free(task: string): Promise<number> {
+  /** A port that nobody listens on, reserved until `release`. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+  async free(task: string): Promise<number> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const port = free.from + Math.floor(this.#random() * free.count)
       if (this.#given.has(port)) continue

@@ -410,6 +410,7 @@ export class Manager {
       managers: () => this.managers(),
       membership: this.#o.membership,
       rows: this.#o.rows,
+      watchEndpoints: this.#o.watchEndpoints,
       openSecret: secretOpener(this.store, this.#o),
       dial: this.#o.dial,
       confirm: () => this.#confirm(term),

@@ -1,6 +1,6 @@
 import type { ControlStreams } from '../api/control.js'
 import type { ManagerAddress } from '../api/session.js'
-import type { LogLine, NodeLoad } from '../api/types.js'
+import type { Endpoints, LogLine, NodeLoad } from '../api/types.js'
 import type { Rows, TaskRow } from '../api/worker-rows.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/logger.js'
@@ -58,6 +58,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly membership: Membership | undefined
   /** The task states that workers gossip to all managers, in addition to their session reports. */
   readonly rows: Rows<TaskRow>
+  readonly watchEndpoints?: Endpoints['watch']
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
   /** Reads the logs of a task on this peer. */

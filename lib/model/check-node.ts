@@ -19,7 +19,15 @@ const descriptionSchema = openObject({
   }),
   drivers: listOf(nameSchema, 64, 'driver names'),
   driverStatus: optional(
-    mapOf(nameSchema, openObject({ runtime: optional(line), trouble: optional(line), allowsPrivileged: optional(flag()) })),
+    mapOf(
+      nameSchema,
+      openObject({
+        runtime: optional(line),
+        trouble: optional(line),
+        namesObstacle: optional(line),
+        allowsPrivileged: optional(flag()),
+      }),
+    ),
   ),
   software: optional(
     openObject({

@@ -33,6 +33,8 @@ export interface DriverStatus {
   /** Why the driver can take no new task now. */
   readonly trouble?: string
   readonly allowsPrivileged?: boolean
+  /** Why this node's containers find only each other by name. Known from the first container on. */
+  readonly namesObstacle?: string
 }
 
 /** The description that a peer sends when it registers. */

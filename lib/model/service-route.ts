@@ -5,6 +5,10 @@ import type { ResolvedPort } from './port.js'
 export interface ServiceRoute {
   readonly id: string
   readonly name: string
+  /** The stack that deployed the service. `name` then begins with `STACK_`. */
+  readonly stack?: string
+  /** Further host names, by the name of the network. */
+  readonly aliases?: Readonly<Record<string, readonly string[]>>
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
 }
@@ -21,6 +25,8 @@ export interface TaskRoute {
   readonly state: 'starting' | 'ready' | 'draining'
   /** The task's last health probe failed, so it is used only while no task of its service is healthy. */
   readonly isFailing?: boolean
+  /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
+  readonly ports?: readonly number[]
 }
 
 export interface RouteUpdate {
@@ -33,3 +39,13 @@ export interface RouteUpdate {
 }
 
 export const noRoutes: RouteUpdate = { isComplete: true, services: [], tasks: [], removed: [] }
+
+/** A variable such as SKEIN_SVC_WEB, and the port of 127.0.0.1 at which the task's node passes connections to that service. */
+export interface ServiceVariable {
+  readonly variable: string
+  /** The service's name. */
+  readonly service: string
+  /** Absent for the service's main port. */
+  readonly portName?: string | undefined
+  readonly localPort: number
+}

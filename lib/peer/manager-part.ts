@@ -97,6 +97,7 @@ export class ManagerPart {
       rows: gossip.tasks,
       load: (id) => gossip.loadOf(id),
       endpoints: (service) => gossip.endpoints.list({ service }),
+      watchEndpoints: (filter) => gossip.endpoints.watch(filter),
       localLogs,
       askTask: world.askTask,
       ...managerCalls(pool),

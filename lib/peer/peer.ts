@@ -650,6 +650,7 @@ class RunningPeer implements Peer {
   #startIngress(): void {
     const { cluster, node, name } = this.#known()
     this.#ingress = new Ingress({
+      listed: (service) => this.endpoints.list({ service }),
       identity: { cluster, node, name },
       address: () => this.address,
       options: this.#o,
@@ -660,6 +661,7 @@ class RunningPeer implements Peer {
     })
     this.#ingress.start()
     this.#theGossip().endpoints.routes = this.#ingress.routes
+    this.#theGossip().endpoints.clients = this.#ingress.names.clients
   }
 
   async #startAgent(): Promise<void> {

@@ -76,7 +76,7 @@ t.test('below level 3, a process deploys without the newer keys and a container 
   t.match(world.err(), /s_web is deployed without healthcheck.*s_db needs level 3/s)
 })
 
-t.test('a deploy on several nodes names the services that will not find each other', async (t) => {
+t.test('a deploy names the services that a node without rights will not find', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'
   const world = fakeWorld({ cwd: t.testdir({ file }) })
@@ -89,6 +89,11 @@ t.test('a deploy on several nodes names the services that will not find each oth
     fakeTask('s_alone', 1),
   ]
   t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
-  t.strictSame(world.err().match(/\S.* will not find .*/g), ['s_web on m2 will not find s_db'])
+  t.strictSame(world.err().match(/\S.* will not find .*/g), null)
+  const { description } = fakeNode('m2')
+  const driverStatus = { docker: { namesObstacle: 'ip is missing' } }
+  world.state.nodes = [fakeNode('m1'), fakeNode('m2', { description: description && { ...description, driverStatus } })]
+  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
+  t.match(world.err(), 'only on that node: ip is missing\n  s_web on m2 will not find s_db\n')
   t.match(world.err(), /s_web mounts \S+\/a of whichever node runs it/)
 })

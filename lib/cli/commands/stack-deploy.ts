@@ -136,7 +136,7 @@ async function writeServices(
   )
   const changed: Service[] = []
   // Dependencies come first. Otherwise a service would start against the old version of its dependency.
-  for (const { spec, current } of stack.services.flatMap(({ name }) => changes.get(name) ?? [])) {
+  for (const { spec, current } of serversFirst(stack.services, plan).flatMap(({ name }) => changes.get(name) ?? [])) {
     changed.push(
       await (current ? services.replace(current.id, spec, current.version, session.call) : services.create(spec, session.call)),
     )
@@ -150,6 +150,14 @@ async function writeServices(
   }
   for (const service of plan.remove.filter((each) => !isInTheWay(each))) await remove(service)
   return [...changed, ...plan.unchanged]
+}
+
+/** A process gets SKEIN_SVC_ variables only for services that exist. A new service waits for new dependencies by itself. */
+function serversFirst(specs: readonly ServiceSpec[], { create, update }: PreparedDeploy['services']): readonly ServiceSpec[] {
+  if (specs.every(({ task }) => task.image !== undefined)) return specs
+  const updated = new Set(update.map(({ spec }) => spec.name))
+  const first = create.filter(({ ports, dependsOn }) => ports?.length && !dependsOn?.some(({ service }) => updated.has(service)))
+  return [...first, ...specs.filter(({ name }) => !first.some((each) => each.name === name))]
 }
 
 function doneLines(done: Done): readonly string[] {

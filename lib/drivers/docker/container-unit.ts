@@ -29,11 +29,14 @@ export interface ContainerParts {
   inTurn<T>(request: () => Promise<T>): Promise<T>
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
+  entered(phase: ContainerPhase): void
   /** Removes the container with its files and unused networks. Never rejects. */
   release(): Promise<void>
 }
 
 type Inspected = Dockerode.ContainerInspectInfo
+/** A running container is given by the engine's description. */
+export type ContainerPhase = 'starting' | Inspected | 'ended'
 
 const killedCode = 137
 const reconnectMs = 250
@@ -80,6 +83,7 @@ export class ContainerUnit implements Unit {
   adopt(inspected: Inspected): this {
     this.#starting ??= Promise.resolve()
     this.#inspected = inspected
+    this.#parts.entered(inspected)
     this.#log.started()
     void this.#watch().then((end) => end && this.#finish(end))
     return this
@@ -132,6 +136,7 @@ export class ContainerUnit implements Unit {
       await inTurn(async () => {
         if (signal.aborted || this.#isStopping)
           throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+        this.#parts.entered('starting')
         // The request gets no signal, because the engine would start the container anyway.
         await engine.call('POST', `${this.#path}/start`)
       })
@@ -196,6 +201,7 @@ export class ContainerUnit implements Unit {
   async #finish(end: UnitEnd): Promise<void> {
     if (this.#hasExited) return
     this.#hasExited = true
+    this.#parts.entered('ended')
     const { task, logger, release } = this.#parts
     // A lost engine may take minutes to answer, and the replacement must not wait for that.
     if (end.why === engineLostMessage) this.#ended.resolve(end)

@@ -1,6 +1,8 @@
 /** Translates a task to the engine's request for a container. Pure. Source: Docker Engine API 1.41, ContainerCreate. */
+
 import type Dockerode from 'dockerode'
 import type { HealthCheck } from '../../model/health.js'
+import type { NetworkBridge } from '../container-names.js'
 import type { Assigned } from '../driver.js'
 import { label } from './labels.js'
 
@@ -10,6 +12,8 @@ export interface Attachment {
   readonly id: string
   readonly name: string
   readonly aliases: readonly string[]
+  /** Absent for a network that skein did not create. */
+  readonly bridge?: NetworkBridge | undefined
 }
 
 /** What the driver has prepared for a container. */
@@ -22,6 +26,8 @@ export interface Surroundings {
   readonly network: Attachment | undefined
   /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
   readonly forwardsPorts: boolean
+  /** Replaces the task's own DNS servers. */
+  readonly dnsServers?: readonly string[] | undefined
   readonly cpus: number
   readonly log: { readonly driver: string; readonly bytesMax: number; readonly filesMax: number }
 }
@@ -99,7 +105,7 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     Sysctls: container.sysctls,
     Ulimits: Object.entries(container.ulimits ?? {}).map(([Name, { soft, hard }]) => ({ Name, Soft: soft, Hard: hard })),
     ExtraHosts: container.hosts,
-    Dns: container.dns?.servers,
+    Dns: around.dnsServers ?? container.dns?.servers,
     DnsSearch: container.dns?.search,
     DnsOptions: container.dns?.options,
     Devices: container.devices?.map(deviceOf),

@@ -15,6 +15,7 @@ import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { DockerStore } from './image-store.js'
 import { label, ofNode } from './labels.js'
+import { Names } from './names.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
@@ -72,6 +73,7 @@ class DockerDriver {
   readonly #store: DockerStore
   readonly #watch: EngineWatch
   readonly #networks: Networks
+  readonly #names: Names
   readonly #files: PayloadFiles
   readonly #guard: ContainerGuard
   readonly #dir: string | undefined
@@ -90,6 +92,7 @@ class DockerDriver {
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
     this.#networks = new Networks(this.#engine, host.node, settings.pools)
+    this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket)
     this.#dir = settings.dir ?? host.dir
@@ -102,7 +105,12 @@ class DockerDriver {
   }
 
   status(): DriverStatus {
-    return { ...this.#watch.status, allowsPrivileged: this.#settings.allowPrivileged }
+    const { obstacle } = this.#names
+    return {
+      ...this.#watch.status,
+      allowsPrivileged: this.#settings.allowPrivileged,
+      ...(obstacle && { namesObstacle: obstacle }),
+    }
   }
 
   async describe(): Promise<DriverDescription> {
@@ -124,7 +132,7 @@ class DockerDriver {
         if (found === undefined || found.State.Status === 'created') continue
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         this.#tasks.add(task.id)
-        this.#networks.hold(task)
+        await this.#rejoin(task)
         units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
       }
     } catch (error) {
@@ -161,7 +169,7 @@ class DockerDriver {
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds } = this.#store.mountsOf(task)
-      const networks = await this.#networks.join(task)
+      const { networks, dnsServers } = await this.#names.join(task, await this.#networks.join(task), info)
       const files = await this.#files.write(task)
       const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
       const around = {
@@ -170,6 +178,7 @@ class DockerDriver {
         mounts: [...Mounts, ...files.mounts],
         binds: Binds,
         network: networks[0],
+        dnsServers,
         forwardsPorts: hidesBridges(info),
         cpus: info.NCPU,
         log,
@@ -191,6 +200,16 @@ class DockerDriver {
       throw new SkeinError('ERR_SKEIN_TASK_REJECTED', messageOf(cause), { task: task.id }, { cause })
     } finally {
       for (const data of task.secrets.values()) data.fill(0)
+    }
+  }
+
+  /** A container that has outlived the peer is adopted even if its names cannot be served. */
+  async #rejoin(task: Assigned): Promise<void> {
+    try {
+      const networks = await this.#networks.join(task)
+      if (this.#watch.info !== undefined) await this.#names.join(task, networks, this.#watch.info)
+    } catch (error) {
+      this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
     }
   }
 
@@ -247,6 +266,7 @@ class DockerDriver {
       logger: this.#host.logger,
       inTurn: this.#inTurn,
       failed: () => this.#failed(),
+      entered: (phase) => this.#names.entered(task.id, phase),
       release: () => this.#tracked(this.#release(task, id)),
     })
   }
@@ -256,6 +276,7 @@ class DockerDriver {
     await this.#files.remove(task).catch(later)
     if (container !== undefined) await this.#inTurn(() => this.#remove(container)).then(() => this.#guard.forget(task.id), later)
     this.#tasks.delete(task.id)
+    await this.#names.leave(task.id)
     if (this.#networks.leave(task)) await this.#networks.prune().catch(later)
   }
 

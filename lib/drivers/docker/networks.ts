@@ -12,7 +12,7 @@ import { label, ofNode } from './labels.js'
 import { addressPlan, freeSubnet, routedSubnets } from './subnets.js'
 
 type Listed = Dockerode.NetworkInspectInfo
-type Bridge = Pick<Attachment, 'id' | 'name'>
+type Bridge = Pick<Attachment, 'id' | 'name' | 'bridge'>
 
 /** The engine keeps these names for itself, and allows no aliases on such networks. */
 const reservedNames = ['default', 'bridge', 'host', 'none', 'container']
@@ -35,13 +35,13 @@ export class Networks {
   }
 
   /** Protects the task's networks from removal until `leave`. */
-  hold(task: Assigned): void {
+  #hold(task: Assigned): void {
     for (const { id } of networksOf(task)) this.#users.set(id, (this.#users.get(id) ?? new Set<string>()).add(task.id))
   }
 
   /** Creates the task's networks where they are missing. Call `leave` afterwards, also after a failure. */
   async join(task: Assigned): Promise<readonly Attachment[]> {
-    this.hold(task)
+    this.#hold(task)
     const attachments: Attachment[] = []
     for (const network of networksOf(task)) {
       const bridge = await this.#inTurn(() => this.#ensure(network)).catch((cause: unknown) => {
@@ -102,12 +102,16 @@ export class Networks {
       throw new Error(`the engine has no network ${existing}; run \`docker network create ${existing}\` on this node`)
     }
     const own = listed.find(({ Labels }) => Labels?.[label.node] === this.#node && Labels[label.network] === network.id)
-    const bridge = own === undefined ? await this.#create(network, listed) : { id: own.Id, name: own.Name }
+    const bridge =
+      own === undefined
+        ? await this.#create(network, listed)
+        : ownBridge(network, own, parseSubnet(own.IPAM?.Config?.[0]?.Subnet ?? ''))
     this.#bridges.set(network.id, bridge)
     return bridge
   }
 
-  async #create({ id, name, engine: settings = {} }: NetworkRef, listed: readonly Listed[]): Promise<Bridge> {
+  async #create(network: NetworkRef, listed: readonly Listed[]): Promise<Bridge> {
+    const { id, name, engine: settings = {} } = network
     const taken = await takenSubnets(listed)
     const plainName = reservedNames.includes(name) ? `skein_${name}` : name
     const fixed = parseSubnet(settings.subnet ?? '')
@@ -127,7 +131,8 @@ export class Networks {
         Labels: { [label.node]: this.#node, [label.network]: id },
       }
       try {
-        return { id: (await this.#engine.call<{ Id: string }>('POST', '/networks/create', { body })).Id, name: Name }
+        const { Id } = await this.#engine.call<{ Id: string }>('POST', '/networks/create', { body })
+        return ownBridge(network, { Id, Name }, subnet)
       } catch (error) {
         const isRace = statusOf(error) === 409 || (fixed === undefined && /overlap|already in use/i.test(messageOf(error)))
         if (!isRace || tries === createTriesMax) throw error
@@ -135,6 +140,11 @@ export class Networks {
       }
     }
   }
+}
+
+function ownBridge({ id, engine }: NetworkRef, { Id, Name }: Pick<Listed, 'Id' | 'Name'>, subnet: Subnet | undefined): Bridge {
+  const device = engine?.driverOptions?.['com.docker.network.bridge.name'] ?? `br-${Id.slice(0, 12)}`
+  return { id: Id, name: Name, bridge: subnet && { network: id, device, subnet } }
 }
 
 function networksOf({ spec }: Assigned): readonly NetworkRef[] {

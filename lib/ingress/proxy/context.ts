@@ -11,6 +11,7 @@ export interface ProxyContext {
   readonly listeners: Listeners
   readonly local: LocalTasks
   readonly counters: Counters
+  warn(message: string): void
   /** The address of ports that name none. Undefined means all addresses. */
   publishAddress(): string | undefined
 }

@@ -2,8 +2,8 @@
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import type { Balancer, Choice, PortRef, RouteTable } from '../../discovery/index.js'
-import type { TaskRoute } from '../../model/service-route.js'
+import { type Balancer, type Choice, findPort, type PortRef, type RouteTable } from '../../discovery/index.js'
+import type { ServiceRoute, TaskRoute } from '../../model/service-route.js'
 import type { Notice } from '../tunnel/tunnel.js'
 import type { Tunnels } from '../tunnel/tunnels.js'
 import type { Counters } from './context.js'
@@ -42,6 +42,11 @@ const avoidMs = 50
 /** Longer than the second between two notices about an unhealthy task. */
 const unhealthyMs = 1_500
 const pauseMs = { first: 10, most: 200 }
+
+/** A port of a service, balanced as the service declares for that port. */
+export function destinationAt({ id, ports }: ServiceRoute, port: PortRef): Destination {
+  return { service: id, port, balance: findPort(ports, port)?.balance }
+}
 
 export class Dialer {
   readonly #world: DialerWorld

@@ -26,7 +26,7 @@ interface Session {
 export function forwardUdp(
   { dialer, counters }: Pick<ProxyContext, 'dialer' | 'counters'>,
   socket: Socket,
-  destinationOf: (client: RemoteInfo) => Destination | undefined,
+  destinationOf: (client: RemoteInfo) => Destination | undefined | Promise<Destination | undefined>,
 ): void {
   const sessions = new Map<string, Session>()
   let waitingBytes = 0
@@ -64,10 +64,12 @@ export function forwardUdp(
     if (destination === undefined) return undefined
     if (sessions.size >= sessionsMax) end(sessions.values().next().value as Session)
     const session: Session = { key, waiting: [], idle: setTimeout(() => end(session), idleMs), sentAtMs: 0, destroyed: false }
-    dialer.dial({ ...destination, source: client.address }, session).then(
-      (connected) => attach(session, connected, client),
-      () => end(session),
-    )
+    Promise.resolve(destination)
+      .then((to) => to && dialer.dial({ ...to, source: client.address }, session))
+      .then(
+        (connected) => (connected === undefined ? end(session) : attach(session, connected, client)),
+        () => end(session),
+      )
     return session
   }
 

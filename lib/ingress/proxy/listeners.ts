@@ -59,7 +59,7 @@ export class Listeners {
       listeners.delete(key)
     }
     for (const [key, port] of wanted) {
-      const listener = listeners.get(key) ?? new PortListener(port, this.#world, this.clients).start()
+      const listener = listeners.get(key) ?? new PortListener(port, this.#world, this).start()
       listener.wanted = port
       listeners.set(key, listener)
     }
@@ -68,6 +68,15 @@ export class Listeners {
   /** Waits for the outcome of the first attempts to open the port. */
   async status(owner: string, claim: PortClaim): Promise<ListenerStatus> {
     return (await this.#byOwner.get(owner)?.get(formatClaim(claim))?.status()) ?? { state: 'closed' }
+  }
+
+  /** Counts a new client of any port. Returns false if the node is full and has reset the client. */
+  admit(client: Socket): boolean {
+    const isFull = this.clients.size >= clientsMax
+    this.#world.counters.add(isFull ? 'refused' : 'connections')
+    this.clients.add(client.on('error', ignore))
+    if (isFull) reset(client)
+    return !isFull
   }
 
   /** Closes all ports for good. */
@@ -92,16 +101,16 @@ export class Listeners {
 class PortListener {
   wanted: Wanted
   readonly #world: ListenersWorld
-  readonly #clients: OpenConnections
+  readonly #all: Listeners
   readonly #closing = new AbortController()
   readonly #settled = deferred()
   #status: ListenerStatus = { state: 'closed' }
   #failures = 0
 
-  constructor(wanted: Wanted, world: ListenersWorld, clients: OpenConnections) {
+  constructor(wanted: Wanted, world: ListenersWorld, all: Listeners) {
     this.wanted = wanted
     this.#world = world
-    this.#clients = clients
+    this.#all = all
   }
 
   start(): this {
@@ -140,18 +149,10 @@ class PortListener {
     // A failed accept or send costs one client, not the port.
     bound.on('error', () => this.#world.counters.add('socket_errors'))
     if ('send' in bound) this.wanted.onSocket?.(bound)
-    else bound.on('connection', (client) => this.#accept(client))
+    else bound.on('connection', (client) => this.#all.admit(client) && this.wanted.onConnection?.(client))
     this.#settle({ state: 'listening' })
     if (!signal.aborted) await once(signal, 'abort')
     bound.close()
-  }
-
-  #accept(client: Socket): void {
-    const isFull = this.#clients.size >= clientsMax
-    this.#world.counters.add(isFull ? 'refused' : 'connections')
-    this.#clients.add(client.on('error', ignore))
-    if (isFull) reset(client)
-    else this.wanted.onConnection?.(client)
   }
 
   #fail(error: unknown): void {

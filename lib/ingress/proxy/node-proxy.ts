@@ -1,9 +1,15 @@
 /** The proxy of one node. Its public methods are the calls that its peer makes. */
+
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { Balancer, RouteTable } from '../../discovery/index.js'
+import type { NamedContainer } from '../../drivers/container-names.js'
 import type { RouteUpdate } from '../../model/service-route.js'
+import type { Gateway } from '../apps/gateway-protocol.js'
+import type { LocalAddress } from '../apps/local-addresses.js'
+import { LoopbackPorts } from '../apps/loopback-ports.js'
 import type { Call } from '../channel.js'
+import { VirtualNetworks } from '../names/virtual-networks.js'
 import type { Surroundings } from '../surroundings.js'
 import type { Ticket } from '../tickets.js'
 import type { Notice, TunnelUser } from '../tunnel/tunnel.js'
@@ -27,6 +33,8 @@ export interface ProxyIdentity {
 export interface PeerCalls {
   fetchTicket(node: string, address: string): Promise<Ticket>
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
+  /** The app must send this task no more requests. */
+  taskLeft(task: string): void
   report(metrics: Readonly<Record<string, number>>): void
 }
 
@@ -35,6 +43,8 @@ export class NodeProxy {
   readonly #context: ProxyContext
   readonly #tunnels: Tunnels
   readonly #published: PublishedPorts
+  readonly #virtual: VirtualNetworks
+  readonly #loopback: LoopbackPorts
   readonly #parts: readonly ProxyPart[]
   /** Connections from other nodes to the tasks of this node. */
   readonly #served = new OpenConnections()
@@ -58,12 +68,15 @@ export class NodeProxy {
       balancer,
       local,
       counters,
+      warn,
       dialer: new Dialer({ node, routes, balancer, local, counters, tunnels: this.#tunnels }),
       listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
       publishAddress: () => this.#surroundings?.publishAddress,
     }
     this.#published = new PublishedPorts(this.#context)
-    this.#parts = [this.#published]
+    this.#virtual = new VirtualNetworks(this.#context)
+    this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
+    this.#parts = [this.#published, this.#virtual, this.#loopback]
   }
 
   setRoutes(update: RouteUpdate): void {
@@ -83,6 +96,18 @@ export class NodeProxy {
     else this.#context.local.set(id, task)
     if (task?.isUnhealthy === true) this.#announce(id, 'unhealthy')
     this.#refresh()
+  }
+
+  setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
+    return this.#virtual.setContainer(task, container)
+  }
+
+  setAddresses(addresses: readonly LocalAddress[]): Promise<void> {
+    return this.#loopback.setAddresses(addresses)
+  }
+
+  openGateway(): Promise<Gateway> {
+    return this.#loopback.openGateway()
   }
 
   /** The drain barrier. Each node confirms by closing its connections to the task; a dead node's tunnel closes by itself. */

@@ -1,6 +1,9 @@
 /** This process's view of service endpoints: the gossip rows of all networks, merged by task and marked eligible or not. */
-import type { Endpoint, EndpointChange, EndpointFilter, Endpoints } from '../../api/types.js'
+import type { Agent } from 'node:http'
+import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../api/types.js'
+import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
+import type { HostPort } from '../../base/host-port.js'
 import type { RouteTable } from '../../discovery/index.js'
 import { parseTaskId } from '../../model/task.js'
 import { Announcements } from './announcements.js'
@@ -10,10 +13,12 @@ import type { HeldRow, NetworkGossip, RowRef } from './network-gossip.js'
 const changedMax = 1_024
 
 type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
+type Clients = Omit<Endpoints, 'list' | 'watch'>
 
 export class PeerEndpoints implements Endpoints {
   /** The source of `Endpoint.published`. */
   routes: RouteTable | undefined
+  clients: Clients | undefined
   readonly announcements = new Announcements()
   readonly #networks: Networks
   readonly #stopping = new AbortController()
@@ -29,6 +34,27 @@ export class PeerEndpoints implements Endpoints {
 
   list(filter: EndpointFilter = {}): readonly Endpoint[] {
     return [...this.#endpointsOf(this.#networks.rows(), filter), ...this.announcements.list(filter)].sort(byServiceAndSlot)
+  }
+
+  pick(service: string): Endpoint | undefined {
+    return this.#theClients().pick(service)
+  }
+
+  address(service: string, port?: string | number): Promise<HostPort> {
+    return this.#theClients().address(service, port)
+  }
+
+  agent(): Agent {
+    return this.#theClients().agent()
+  }
+
+  dispatcher(): FetchDispatcher {
+    return this.#theClients().dispatcher()
+  }
+
+  #theClients(): Clients {
+    assert(this.clients !== undefined, 'the ingress starts before the app gets its peer')
+    return this.clients
   }
 
   #endpointsOf(rows: Iterable<HeldRow>, filter: EndpointFilter): readonly Endpoint[] {

@@ -23,11 +23,12 @@ export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription
 }
 
 /** Managers refuse a whole registration for one text that is too long. */
-function bounded({ runtime, trouble, allowsPrivileged }: DriverStatus): DriverStatus {
+function bounded({ runtime, trouble, namesObstacle, allowsPrivileged }: DriverStatus): DriverStatus {
   const line = (text: string): string => text.replaceAll('\0', ' ').slice(0, 255)
   return {
     ...(runtime && { runtime: line(runtime) }),
     ...(trouble && { trouble: line(trouble) }),
+    ...(namesObstacle && { namesObstacle: line(namesObstacle) }),
     ...(allowsPrivileged !== undefined && { allowsPrivileged }),
   }
 }

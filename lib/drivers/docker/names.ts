@@ -1,0 +1,103 @@
+/** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
+import { readFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
+import { messageOf } from '../../base/errors.js'
+import { dnsAddressOf, type NamedContainer } from '../container-names.js'
+import type { Assigned, DriverHost } from '../driver.js'
+import type { ContainerPhase } from './container-unit.js'
+import type { Attachment } from './create-body.js'
+import { type EngineInfo, hidesBridges } from './engine-watch.js'
+
+interface Naming {
+  readonly networks: readonly Attachment[]
+  readonly dnsServers?: readonly string[]
+}
+
+export class Names {
+  /** Why containers find only the containers of this node. */
+  obstacle: string | undefined
+  readonly #host: DriverHost
+  readonly #joined = new Map<string, { readonly container: NamedContainer; readonly networks: readonly Attachment[] }>()
+
+  constructor(host: DriverHost) {
+    this.#host = host
+  }
+
+  /** Returns what to create the container with. Call `leave` afterwards, also after a failure. */
+  async join(task: Assigned, networks: readonly Attachment[], info: EngineInfo): Promise<Naming> {
+    const { names } = this.#host
+    const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
+    if (names === undefined || bridges[0] === undefined) return { networks }
+    const { next, forwardTo } = planServers(task, await machineServers())
+    const container = { service: task.service, bridges, forwardTo }
+    try {
+      if (hidesBridges(info)) throw new Error('the bridges of Docker Desktop and of a rootless engine are out of reach')
+      await names.setContainer(task.id, container)
+    } catch (cause) {
+      await this.#set(task.id, undefined)
+      // The other containers have no aliases, so this container would not even find those.
+      if (this.#joined.size > 0) throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
+      this.#report(messageOf(cause))
+      return { networks }
+    }
+    this.#joined.set(task.id, { container, networks })
+    this.#report(undefined)
+    return {
+      // The engine would answer an alias itself, with this node's containers only, whether they are healthy or not.
+      networks: networks.map((network) => (network.bridge === undefined ? network : { ...network, aliases: [] })),
+      dnsServers: [dnsAddressOf(bridges[0]), ...next],
+    }
+  }
+
+  entered(task: string, phase: ContainerPhase): void {
+    const joined = this.#joined.get(task)
+    if (joined === undefined) return
+    const { container, networks } = joined
+    if (typeof phase === 'string') return void this.#set(task, { ...container, isStarting: phase === 'starting' })
+    const addresses = networks.flatMap(({ name, bridge }) => {
+      const address = phase.NetworkSettings.Networks[name]?.IPAddress
+      return bridge && address ? [[bridge.device, address] as const] : []
+    })
+    void this.#set(task, { ...container, running: { pid: phase.State.Pid, addresses: Object.fromEntries(addresses) } })
+  }
+
+  /** Never rejects. */
+  async leave(task: string): Promise<void> {
+    if (this.#joined.delete(task)) await this.#set(task, undefined)
+  }
+
+  /** Errors are only logged, because a new proxy receives all containers again. */
+  async #set(task: string, container: NamedContainer | undefined): Promise<void> {
+    await this.#host.names?.setContainer(task, container).catch((error: unknown) => {
+      this.#host.logger.debug({ task, why: messageOf(error) }, 'could not update the names of a container')
+    })
+  }
+
+  #report(obstacle: string | undefined): void {
+    if ((obstacle === undefined) === (this.obstacle === undefined)) return
+    this.obstacle = obstacle
+    if (obstacle !== undefined) this.#host.logger.warn({}, `containers find each other by name only on this node: ${obstacle}`)
+    this.#host.statusChanged()
+  }
+}
+
+/**
+ * Decides who answers other names. The container asks the `next` servers itself, also while the peer is down. It cannot reach a
+ * server on the machine's loopback, such as systemd-resolved, so the node forwards to those.
+ */
+function planServers({ spec }: Assigned, machine: readonly string[]): Record<'next' | 'forwardTo', readonly string[]> {
+  const own = spec.container?.dns?.servers ?? []
+  if (own.length > 0) return { next: own, forwardTo: [] }
+  const next = machine.filter((address) => isIP(address) === 4 && !address.startsWith('127.'))
+  const isInternal = spec.networks.every(({ engine }) => engine?.internal === true)
+  return { next, forwardTo: isInternal || next[0] === machine[0] ? [] : machine }
+}
+
+/** The servers that the engine would give to a container. Its API does not report them. */
+async function machineServers(): Promise<readonly string[]> {
+  const configured: unknown = await readFile('/etc/docker/daemon.json', 'utf8')
+    .then((text) => JSON.parse(text).dns)
+    .catch(() => undefined) // both files are optional
+  const system = (await readFile('/etc/resolv.conf', 'utf8').catch(() => '')).match(/(?<=^nameserver\s+)\S+/gm) ?? []
+  return (Array.isArray(configured) && configured.length > 0 ? configured.map(String) : system).filter((each) => isIP(each) !== 0)
+}

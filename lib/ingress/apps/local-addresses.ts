@@ -1,0 +1,102 @@
+/** The peer's side of SKEIN_SVC_: chooses a loopback port for each service that a task of this node may call. */
+import type { AssignedTask } from '../../api/session.js'
+import type { Clock } from '../../base/clock.js'
+import { limited } from '../../base/limited.js'
+import { pause } from '../../base/pause.js'
+import { type RouteTable, stackOf, variablesFor } from '../../discovery/index.js'
+import { hasOwnAddress } from '../../model/port.js'
+import type { ServiceVariable } from '../../model/service-route.js'
+import type { TaskPorts } from '../task-ports.js'
+
+export interface LocalAddress extends Pick<ServiceVariable, 'service' | 'localPort'> {
+  /** An app may also give the port's number. */
+  readonly portName?: string | number | undefined
+}
+
+export interface AddressesWorld {
+  readonly routes: RouteTable
+  readonly ports: Pick<TaskPorts, 'free' | 'release'>
+  readonly clock: Clock
+}
+
+/**
+ * A deploy creates a stack's services one by one, and a task's variables are fixed at its start. So a task waits until its stack
+ * has not grown for `quiet`. With less it would miss services on a slow link; more delays each first deploy.
+ */
+const settleMs = { quiet: 300, most: 5_000 }
+
+export class LocalAddresses {
+  readonly #world: AddressesWorld
+  /** By local port. A user is a task's id, or the app. */
+  readonly #held = new Map<number, { readonly address: LocalAddress; readonly users: Set<string> }>()
+  /** When each service of a stack appeared, by id. */
+  readonly #appeared = new Map<string, { readonly stack: string; readonly atMs: number }>()
+  readonly #inTurn = limited(1)
+
+  constructor(world: AddressesWorld) {
+    this.#world = world
+    world.routes.observe(({ services, removed }) => {
+      for (const id of removed) this.#appeared.delete(id)
+      for (const { id, stack } of services)
+        if (stack !== undefined && !this.#appeared.has(id)) this.#appeared.set(id, { stack, atMs: world.clock.now() })
+    })
+  }
+
+  all(): readonly LocalAddress[] {
+    return [...this.#held.values()].map(({ address }) => address)
+  }
+
+  /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
+  async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
+    if (hasOwnAddress(spec)) return []
+    const { routes } = this.#world
+    await this.#settled(stackOf(serviceName, routes.services()), signal)
+    const variables: ServiceVariable[] = []
+    for (const wanted of variablesFor(serviceName, spec.networks, routes.services()))
+      variables.push({ ...wanted, localPort: await this.take(id, wanted) })
+    return variables
+  }
+
+  /** All users of a service's port share one local port. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+  take(user: string, { service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
+    return this.#inTurn(async () => {
+      const known = this.all().find((each) => each.service === service && each.portName === portName)
+      const localPort = known?.localPort ?? (await this.#world.ports.free(`${service}/${portName}`))
+      this.hold(user, [{ service, portName, localPort }])
+      return localPort
+    })
+  }
+
+  /** Also takes over the addresses of a task that has outlived the previous peer. Returns whether an address is new. */
+  hold(user: string, addresses: readonly LocalAddress[]): boolean {
+    const before = this.#held.size
+    for (const address of addresses) {
+      const held = this.#held.get(address.localPort) ?? { address, users: new Set<string>() }
+      held.users.add(user)
+      this.#held.set(address.localPort, held)
+    }
+    return this.#held.size > before
+  }
+
+  /** Returns whether an address has lost its last user. */
+  release(user: string): boolean {
+    const before = this.#held.size
+    for (const [port, { address, users }] of this.#held) {
+      if (!users.delete(user) || users.size > 0) continue
+      this.#held.delete(port)
+      this.#world.ports.release(`${address.service}/${address.portName}`)
+    }
+    return this.#held.size < before
+  }
+
+  async #settled(stack: string | undefined, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#world
+    const untilMs = clock.now() + settleMs.most
+    while (stack !== undefined && !signal.aborted) {
+      const grownMs = Math.max(...[...this.#appeared.values()].flatMap((each) => (each.stack === stack ? each.atMs : [])))
+      const leftMs = Math.min(grownMs + settleMs.quiet, untilMs) - clock.now()
+      if (leftMs <= 0) return
+      await pause(clock, leftMs, signal)
+    }
+  }
+}
