@@ -1,7 +1,9 @@
 // npm run bench:reach -- [--only NAME,NAME] [--runs 3] [--requests 100000] [--rate PER_NODE_AND_SECOND] [--format json]
+
 import { parseArgs } from 'node:util'
 import type { Settings } from './reach/cluster.js'
 import { continuity, killedProcess } from './reach/continuity.js'
+import { dns } from './reach/dns.js'
 import { speed } from './reach/speed.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
@@ -9,6 +11,7 @@ const parts: Readonly<Record<string, (settings: Settings) => Promise<readonly Ro
   continuity,
   kill: killedProcess,
   speed,
+  dns,
 }
 
 const text = (value: string) => ({ type: 'string', default: value }) as const

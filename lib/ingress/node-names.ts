@@ -24,6 +24,8 @@ export class NodeNames implements TaskNames {
   readonly #world: NamesWorld
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
+  /** Calls under way. The proxy may still be removing the rules of the last container. */
+  #pending = 0
 
   constructor(world: NamesWorld) {
     this.#world = world
@@ -40,17 +42,19 @@ export class NodeNames implements TaskNames {
   }
 
   get needsProxy(): boolean {
-    return this.#containers.size + this.#addresses.all().length > 0
+    return this.#pending + this.#containers.size + this.#addresses.all().length > 0
   }
 
   async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
     if (container !== undefined) this.#containers.set(task, container)
     else if (!this.#containers.delete(task)) return
     const { call, atMost } = this.#world
+    this.#pending++
     const failure = await atMost(
       answerMs,
       call('setContainer', task, container).then(() => null, messageOf),
     )
+    this.#pending--
     if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not answer')
   }
 

@@ -101,7 +101,7 @@ t.test('a request that was sent is never repeated', async (t) => {
   t.same((await Promise.all(counts)).sort(), ['0', '1'])
 })
 
-t.test('no request fails during an update, and the clients do not hold up the drain', async (t) => {
+t.test('no request fails during an update', async (t) => {
   let isOver = false
   const tasks = new Set<string>()
   const load = [got, fetched, got, fetched].map(async (ask) => {

@@ -1,5 +1,5 @@
 /** Names for containers on three machines with an engine each. NAMES_CUTS=10,30,90 sets the lengths of the cuts, in seconds. */
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawn } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -84,13 +84,20 @@ function saying(word: string, port: number, node: string, more: object = {}) {
   return { image: 'busybox', command, stop_signal: 'SIGKILL', deploy: on(node), ...more }
 }
 
+async function containerOf({ docker }: TestEngine, service: string) {
+  const found = (await docker.listContainers()).find(({ Names }) => Names[0]?.startsWith(`/${service}.`))
+  return docker.getContainer(found?.Id ?? 'none')
+}
+
 /** Runs a script in a container of the service, through the engine. Returns the output, or '' if no container runs. */
-async function inside({ docker }: TestEngine, service: string, script: string): Promise<string> {
+async function inside(engine: TestEngine, service: string, script: string): Promise<string> {
   try {
-    const found = (await docker.listContainers()).find(({ Names }) => Names[0]?.startsWith(`/${service}.`))
-    const exec = await docker
-      .getContainer(found?.Id ?? 'none')
-      .exec({ Cmd: ['sh', '-c', script], AttachStdout: true, AttachStderr: true, Tty: true })
+    const exec = await (await containerOf(engine, service)).exec({
+      Cmd: ['sh', '-c', script],
+      AttachStdout: true,
+      AttachStderr: true,
+      Tty: true,
+    })
     return (await text(await exec.start({ Tty: true }))).replaceAll('\r', '').trim()
   } catch {
     return ''
@@ -130,14 +137,18 @@ t.test('containers reach the services of their networks on any node and any port
 })
 
 t.test('UDP reaches an undeclared port', long, async (t) => {
-  const served = inside(
-    c,
-    'shop_api',
-    'echo udp.test 192.0.2.9 > /tmp/zone; dnsd -c /tmp/zone -p 5300 & until [ -e /tmp/done ]; do sleep 0.1; done',
-  )
-  t.equal(await eventually('UDP answers', () => inside(a, 'shop_client', lookUp('udp.test api:5300'))), '192.0.2.9')
-  await inside(c, 'shop_api', 'touch /tmp/done')
-  await served
+  // Busybox has no UDP server, so Node runs in the containers' network namespaces.
+  const beside = async (engine: TestEngine, service: string, script: string) => {
+    const { State } = await (await containerOf(engine, service)).inspect()
+    const program = [process.execPath, '-e', `const udp = dgram.createSocket('udp4'); ${script}`]
+    const child = spawn('nsenter', [`--net=/proc/${State.Pid}/ns/net`, ...program])
+    t.teardown(() => child.kill())
+    return String(await once(child.stdout, 'data', { signal: AbortSignal.timeout(60_000) })).trim()
+  }
+  await beside(c, 'shop_api', `udp.on('message', (data, to) => udp.send(data, to.port, to.address)).bind(8125, console.log)`)
+  const address = await inside(a, 'shop_client', lookUp('api'))
+  const ask = `udp.on('message', (data) => console.log(String(data))).connect(8125, '${address}', () => udp.send('ping'))`
+  for (const way of ['looked up', 'known']) t.equal(await beside(a, 'shop_client', ask), 'ping', way)
 })
 
 t.test('other names resolve as without skein', long, async (t) => {

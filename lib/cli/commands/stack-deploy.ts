@@ -156,7 +156,10 @@ async function writeServices(
 function serversFirst(specs: readonly ServiceSpec[], { create, update }: PreparedDeploy['services']): readonly ServiceSpec[] {
   if (specs.every(({ task }) => task.image !== undefined)) return specs
   const updated = new Set(update.map(({ spec }) => spec.name))
-  const first = create.filter(({ ports, dependsOn }) => ports?.length && !dependsOn?.some(({ service }) => updated.has(service)))
+  const first = create.filter(
+    ({ ports, dependsOn }) =>
+      ports?.length && !dependsOn?.some((each) => updated.has(typeof each === 'string' ? each : each.service)),
+  )
   return [...first, ...specs.filter(({ name }) => !first.some((each) => each.name === name))]
 }
 

@@ -22,7 +22,7 @@ export class LoopbackPorts implements ProxyPart {
   /** @param left Reports a task that must get no more requests, once the app has used the gateway. */
   constructor(context: ProxyContext, left: (task: string) => void) {
     this.#context = context
-    context.dialer.onLeave((task) => this.#gateway && left(task))
+    context.dialer.onLeave((task) => this.#gateway && context.routes.task(task)?.state !== 'starting' && left(task))
   }
 
   /** Resolves when the ports are open. */

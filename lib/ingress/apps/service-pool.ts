@@ -56,8 +56,7 @@ export class ServicePool {
   /** Closes the idle connections to a task at once, and the busy connections after their response. */
   leave(task: string): void {
     const { balancer, clock } = this.#world
-    // A task that is still starting must not be passed over once it is ready.
-    if (balancer.isOffered(task)) balancer.avoid(task, clock.now() + avoidMs)
+    balancer.avoid(task, clock.now() + avoidMs)
     for (const left of this.#opening) left.add(task)
     for (const connection of this.#open) if (connection.task === task) retire(connection)
   }

@@ -7,7 +7,7 @@ import type { Found } from './dns-messages.js'
 /** One network as this node sees it. */
 export interface NetworkView {
   readonly names: ReadonlyMap<string, readonly ServiceRoute[]>
-  /** @param owner A service's name or a task's id. */
+  /** Undefined if none is free, or if the task's node seems dead. @param owner A service's name or a task's id. */
   virtualAddressOf(owner: string): string | undefined
   /** The own address of a container of this node. */
   containerAddressOf(task: string): string | undefined

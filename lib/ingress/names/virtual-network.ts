@@ -57,6 +57,8 @@ export class VirtualNetwork implements NetworkView {
   }
 
   virtualAddressOf(owner: string): string | undefined {
+    const { routes, balancer } = this.#world.context
+    if (balancer.silentNodes.has(routes.task(owner)?.node ?? '')) return undefined
     const before = this.#book.owners.size
     const address = this.#book.addressOf(owner)
     if (this.#book.owners.size > before) this.#world.changed()

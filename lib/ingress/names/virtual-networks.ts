@@ -12,8 +12,8 @@ import { VirtualNetwork } from './virtual-network.js'
 
 /** Changes within this time share one run of iptables. */
 const syncMs = 50
-/** A reload of the machine's firewall removes the rules. They are back within this time. */
-const repairMs = 15_000
+/** A reload of the machine's firewall removes the rules. They are back within this time; each check runs a program. */
+const repairMs = 5_000
 
 export class VirtualNetworks implements ProxyPart {
   readonly #context: ProxyContext

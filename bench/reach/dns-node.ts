@@ -1,0 +1,32 @@
+/** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
+import { namesOn, RouteTable } from '../../lib/discovery/index.js'
+import { bindUdp } from '../../lib/ingress/bind.js'
+import { AddressBook } from '../../lib/ingress/names/address-book.js'
+import { DnsServer } from '../../lib/ingress/names/dns-server.js'
+import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
+import { Counters } from '../../lib/ingress/proxy/context.js'
+
+const networks = [{ id: 'shop', name: 'shop' }]
+const services = Array.from({ length: Number(process.argv[2]) }, (_, at) => ({
+  id: `s${at}`,
+  name: `shop_web${at}`,
+  stack: 'shop',
+  networks,
+  ports: [],
+}))
+const routes = new RouteTable()
+routes.apply({ isComplete: true, services, tasks: [], removed: [] })
+const book = new AddressBook({ first: 10 * 2 ** 24, size: 512 })
+const network: NetworkView = {
+  names: namesOn('shop', services),
+  virtualAddressOf: (owner) => book.addressOf(owner),
+  containerAddressOf: () => undefined,
+}
+const asker = { task: { id: 'task', service: 's0' }, networks: [network] }
+const resolve = (name: string) => resolveName(name, asker, routes) ?? { forwardTo: [] }
+
+const loopback = { protocol: 'udp', address: '127.0.0.1', port: 0 } as const
+const [dns, echo] = [await bindUdp(loopback), await bindUdp(loopback)]
+new DnsServer({ resolve, waitFor: () => undefined }, new Counters()).serveUdp(dns)
+echo.on('message', (bytes, { port, address }) => echo.send(bytes, port, address))
+process.on('disconnect', () => process.exit()).send?.({ dns: dns.address().port, echo: echo.address().port })

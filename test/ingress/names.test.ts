@@ -1,0 +1,99 @@
+import t from 'tap'
+import { namesOn, portByNumber, RouteTable, variablesFor } from '../../lib/discovery/index.js'
+import { AddressBook } from '../../lib/ingress/names/address-book.js'
+import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
+import { devicesIn, installScript, isInstalled, readRules, removeScript } from '../../lib/ingress/names/rules.js'
+import type { ServiceRoute, TaskRoute } from '../../lib/model/service-route.js'
+
+const tcp = { protocol: 'tcp', mode: 'ingress' } as const
+const refs = (...ids: string[]) => ids.map((id) => ({ id, name: id }))
+
+function service(name: string, networks: string[], more: Partial<ServiceRoute> = {}): ServiceRoute {
+  const [stack = '', short] = name.split('_')
+  return { id: name, name, ...(short && { stack }), networks: refs(...networks), ports: [tcp], ...more }
+}
+
+const services = [
+  service('shop_web', ['edge', 'back'], { ports: [{ ...tcp, name: 'admin' }, tcp] }),
+  service('shop_db', ['back'], { aliases: { back: ['Postgres'], edge: ['leak'] }, ports: [] }),
+  service('blog_db', ['edge']),
+  service('web-admin', ['edge']),
+]
+
+await t.test('a name means a service of the networks of the container that asks', async (t) => {
+  const task = (id: string, state: TaskRoute['state']) => ({ id, state, service: 'shop_db', node: 'n', address: '' })
+  const tasks = [task('near', 'ready'), task('far', 'ready'), task('old', 'draining'), task('new', 'starting')]
+  const routes = new RouteTable()
+  routes.apply({ isComplete: true, services, tasks, removed: [] })
+  const view = (network: string): NetworkView => ({
+    names: namesOn(network, services),
+    virtualAddressOf: (owner) => `${owner}@${network}`,
+    containerAddressOf: (id) => (id === 'near' ? 'own address' : undefined),
+  })
+  const cases: [asker: string, name: string, addresses: string[] | undefined][] = [
+    ['shop_web', 'db', ['shop_db@back']],
+    ['shop_web', 'db.blog', ['blog_db@edge']],
+    ['shop_web', 'postgres', ['shop_db@back']],
+    ['shop_web', 'tasks.db', ['own address', 'far@back']],
+    ['shop_web', 'tasks.blog_db', []],
+    ['shop_web', 'db.example.com', undefined],
+    ['shop_web', 'constructor', undefined],
+    ['web-admin', 'db', ['blog_db@edge']],
+    ['web-admin', 'leak', undefined],
+    ['web-admin', 'shop_db', undefined],
+    ['web-admin', 'tasks.shop_db', undefined],
+  ]
+  for (const [asker, name, addresses] of cases) {
+    const networks = routes.service(asker)?.networks.map(({ id }) => view(id)) ?? []
+    t.strictSame(
+      resolveName(name, { task: { id: 't', service: asker }, networks }, routes)?.addresses,
+      addresses,
+      `${asker}: ${name}`,
+    )
+  }
+})
+
+await t.test('a port number never leads to another fixed port', async (t) => {
+  t.strictSame(portByNumber(service('a', [], { ports: [{ ...tcp, target: 3000 }] }), 'tcp', 80), { protocol: 'tcp', target: 80 })
+  const chosen = service('a', [], { ports: [{ ...tcp, name: 'http', published: 8080 }] })
+  t.strictSame(
+    [80, 8080, 81].map((number) => portByNumber(chosen, 'tcp', number).name),
+    ['http', 'http', undefined],
+  )
+})
+
+await t.test('variables have short names within a stack, and are bounded', async (t) => {
+  const of = (name: string, network: string, all = services) =>
+    variablesFor(name, refs(network), all).map((each) => `${each.variable.slice(10)}=${each.service}:${each.portName ?? ''}`)
+  const full = ['SHOP_WEB=shop_web:', 'SHOP_WEB_ADMIN=shop_web:admin']
+  t.strictSame(of('other', 'back'), full)
+  t.strictSame(of('shop_worker', 'back'), ['WEB=shop_web:', 'WEB_ADMIN=shop_web:admin', ...full])
+  t.ok(of('other', 'edge').includes('WEB_ADMIN=web-admin:'))
+  const crowded = of('shop_worker', 'back', [...Array.from({ length: 300 }, (_, at) => service(`a${at}`, ['back'])), ...services])
+  t.strictSame([crowded.length, crowded[0]], [256, 'WEB=shop_web:'])
+})
+
+await t.test('addresses are unique, run out, and are read back from the rules', async (t) => {
+  const bridge = { network: 'n', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 16 } }
+  const range = { first: bridge.subnet.first + 8, size: 8 }
+  const book = new AddressBook(range)
+  const given = [...'abcdef'].map((owner) => book.addressOf(owner))
+  t.strictSame(given.toSorted(), [...[10, 11, 12, 13, 14].map((last) => `10.0.0.${last}`), undefined])
+
+  const match = { protocol: 'udp', address: '10.0.0.10', port: 53 } as const
+  const saved = installScript(bridge, { owners: book.owners, redirects: [{ match, toPort: 61_000 }] }, '').replaceAll(
+    '-I ',
+    '-A ',
+  )
+  const { owners, ports } = readRules('br-1', saved)
+  t.strictSame([ports, devicesIn(saved), isInstalled('br-1', saved), isInstalled('br-', saved)], [[match], ['br-1'], true, false])
+  t.equal(removeScript('br-1', saved).match(/^-D /gm)?.length, 3)
+
+  const next = new AddressBook(range, owners)
+  t.strictSame(
+    [...'fedcba'].map((owner) => next.addressOf(owner)),
+    given.toReversed(),
+  )
+  next.keepOnly((owner) => owner !== 'a')
+  t.equal(next.addressOf('f'), given[0])
+})
