@@ -4,6 +4,7 @@
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import ts from 'typescript'
 import { bundlePages } from './pages.mjs'
@@ -38,7 +39,8 @@ export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
-  await build({ ...common(root), ...published, plugins: [withoutComments, requiring] })
+  await build({ ...common(root), ...published, plugins: [withoutComments, requiring, withValibot] })
+  copyFileSync(join(root, 'node_modules', 'valibot', 'LICENSE.md'), join(out, 'valibot.LICENSE.md'))
   for (const [name, exported] of Object.entries(required))
     writeFileSync(
       join(out, `${name}.js`),
@@ -82,6 +84,14 @@ function common(root) {
     logLevel: 'warning',
     plugins: [withoutComments],
   }
+}
+
+/** Valibot installs 1.9 MB, of which skein uses a hundredth. A schema beside public types needs `@internal`. */
+const withValibot = {
+  name: 'with valibot',
+  setup({ onResolve }) {
+    onResolve({ filter: /^valibot$/ }, () => ({ path: fileURLToPath(import.meta.resolve('valibot')), sideEffects: false }))
+  },
 }
 
 const requiring = {

@@ -32,6 +32,7 @@ t.test('the type declarations reference no file outside the package', async (t) 
   t.ok(types.length > 100)
   for (const file of types) {
     const text = readFileSync(join(published, 'types', file), 'utf8')
+    t.notOk(/["']valibot["']/.test(text), `${file} does not refer to valibot, which is bundled: mark its schemas @internal`)
     for (const [, path] of text.matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
       t.ok(existsSync(join(published, 'types', file, '..', `${path}.d.ts`)), `${file} refers to ${path}`)
   }

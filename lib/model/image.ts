@@ -42,6 +42,7 @@ const repositoryForm = /^[a-z0-9]+(?:(?:[._/]|__|-+)[a-z0-9]+)*$/
 const tagForm = /^\w[-\w.]{0,127}$/
 const hubAliases = new Set(['index.docker.io', 'registry-1.docker.io'])
 
+/** @internal */
 export const localImageSchema = object({
   name: text(/^.{1,512}$/, 'an image'),
   ids: textMap(/^.{1,255}$/, 'a node name', /^(?:sha256:[0-9a-f]{64})?$/, 'an image id'),

@@ -12,7 +12,7 @@ export const networksOfClusterMax = 1_000
 const nameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_A-Za-z0-9]*[A-Za-z0-9])?$/
 const nameSchema = text(nameForm, '1 to 63 letters, digits, - and _, first and last a letter or digit')
 
-/** The list of networks in a service's spec. */
+/** The list of networks in a service's spec. @internal */
 export const networkNamesSchema = listOf(nameSchema, networksMax, 'networks, each by name')
 
 /** How each node's container engine provides a network. */

@@ -30,6 +30,7 @@ export interface PayloadRef extends FileAccess {
 const nameForm = /^(?=.{1,64}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
 const nameWords = '1 to 64 letters, digits, - _ and ., first and last a letter or digit'
 
+/** @internal */
 export const payloadNameSchema = text(nameForm, nameWords)
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

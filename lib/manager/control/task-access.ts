@@ -10,7 +10,7 @@ import type { ControlWorld } from './world.js'
 export async function* accessTask(
   { store, askTask }: ControlWorld,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<TaskAnswer> {
   const view = store.view()
   const task = runningTask(view, ref)
