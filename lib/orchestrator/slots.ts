@@ -3,8 +3,9 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { isTerminal, rank, type Task } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
+import { isSameProgram } from './program.js'
 import { type Verdict, verdictAfter } from './restart.js'
-import { isLingering, isMeantToRun } from './task-facts.js'
+import { endedByItself, isLingering, isMeantToRun } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
 export interface Slot {
@@ -67,16 +68,27 @@ export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
 }
 
 export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {
-  const kept = slot.tasks.filter((task) => task.desired !== 'remove')
+  const tasks = withoutAbandoned(view, slot.tasks, service, spec)
+  const kept = tasks.filter((task) => task.desired !== 'remove')
   const able = ableTasks(view, kept)
   const filled = able.length > 0 ? ({ state: 'filled', task: able.reduce(furthest) } as const) : undefined
   const last = kept.findLast((task) => !able.includes(task))
   if (last === undefined) return filled ?? { state: 'vacant' }
   const hasBegun = filled !== undefined && rank(filled.task.observed) >= rank('starting')
   if (filled !== undefined && (hasBegun || last.observed !== 'complete')) return filled
-  const verdict = verdictAfter(view, slot.tasks, last, service, spec, nowMs)
+  const verdict = verdictAfter(view, tasks, last, service, spec, nowMs)
   if (verdict.again)
     return filled ?? { state: 'empty', last, startAfterMs: verdict.startAfterMs, createAfterMs: verdict.createAfterMs }
   // The task completed while its node was unreachable. Drop a replacement that has not started, or the work would be done twice.
   return filled === undefined || verdict.kind === 'finished' ? { state: 'ended', last, verdict } : filled
+}
+
+/** If a task has outlived the successors of an abandoned version, its own end decides what follows, and not theirs. */
+function withoutAbandoned(view: View, tasks: readonly Task[], service: Service, spec: ResolvedServiceSpec): readonly Task[] {
+  const last = tasks.at(-1)
+  if (service.rollout === undefined || last === undefined || isMeantToRun(last)) return tasks
+  const at = tasks.findLastIndex((task) => isSameProgram(view, service, spec, task.specVersion))
+  const survivor = tasks[at]
+  const hasOutlived = survivor !== undefined && endedByItself(survivor) && survivor.observedAtMs > last.observedAtMs
+  return hasOutlived && !tasks.slice(at + 1).some(isMeantToRun) ? tasks.slice(0, at + 1) : tasks
 }

@@ -7,6 +7,7 @@ import type { PayloadKind } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { Service } from '../model/service.js'
 import { type Task, taskId } from '../model/task.js'
+import { steadyTaskOf } from './census.js'
 import type { View } from './view.js'
 
 /** The shortest id prefix accepted. A shorter prefix could match another id by chance. */
@@ -66,14 +67,10 @@ export function resolveTask(view: View, ref: string): Task {
   return exact ?? onlyOne('task', ref, startingWith(view.tasks(), ref, taskId), taskId)
 }
 
-/** The newest attempt in a slot. */
+/** The newest attempt in a slot. A task that runs on goes before a successor that a rollback has abandoned. */
 export function newestTask(view: View, service: string, slot: number): Task | undefined {
-  let newest: Task | undefined
-  for (const task of view.tasksOfService(service)) {
-    if (task.slot > slot) break
-    if (task.slot === slot) newest = task
-  }
-  return newest
+  const tasks = [...view.tasksOfSlot(service, slot)]
+  return steadyTaskOf(tasks) ?? tasks.at(-1)
 }
 
 /** `web.1`; a removed service's tasks keep its name while they end. */

@@ -2,7 +2,7 @@ import t from 'tap'
 import { keptRows } from '../../../lib/backup/kept-rows.js'
 import type { Task } from '../../../lib/model/task.js'
 import { requestedRollback } from '../../../lib/orchestrator/index.js'
-import { brokenInvariants } from '../../../lib/store/index.js'
+import { brokenInvariants, resolveTask } from '../../../lib/store/index.js'
 import { packRow, unpackRow } from '../../../lib/store/row-codec.js'
 import { decode, encode } from '../../../lib/wire/codec.js'
 import { World } from './world.js'
@@ -74,4 +74,17 @@ t.test('rollouts, kept versions and drains survive snapshots, and kept versions 
     [...keptRows(rows, () => new Uint8Array())].filter(({ kind }) => kind === 'spec'),
     specRows(world),
   )
+})
+
+t.test('a task that outlives its failed successor keeps its name and its restart policy', async (t) => {
+  for (const [when, end] of [
+    ['none', 'failed'],
+    ['on-failure', 'complete'],
+  ] as const) {
+    const world = new World({ restart: { when } }).deploy('missing').run()
+    const task = resolveTask(world.tables, 'web.1')
+    t.match(task, { generation: 1, observed: 'running' })
+    world.observe(task, end)
+    t.strictSame(world.run().serving, [], when)
+  }
 })
