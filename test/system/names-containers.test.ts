@@ -56,7 +56,7 @@ async function copyImage(name: string): Promise<void> {
 
 async function up(name: string, { machine, socket, dir: home }: TestEngine, privileges: readonly string[] = []) {
   const flags = ['--name', name, '--dir', `${home}/peer`, '--listen', `${machine.address}:7000`, '--docker', socket]
-  const program = [process.execPath, main, 'up', ...flags, '--join', await manager.invite('worker')]
+  const program = [process.execPath, main, 'up', '--keep-tasks', ...flags, '--join', await manager.invite('worker')]
   const child = machine.spawn('setpriv', [...privileges, ...program], { stdio: 'ignore' })
   child.unref()
   await eventually(`${name} is ready`, async () =>
@@ -168,9 +168,13 @@ t.test("a container's very first query finds a service on its second network", l
 })
 
 t.test('an address that a container holds outlasts the proxy, the peer and a reload of the firewall', long, async (t) => {
+  const { id } = await containerOf(b, 'shop_web')
   const held = await inside(b, 'shop_web', lookUp('api'))
-  peerB.kill('SIGKILL')
+  // After a kill, a slow restart would get new containers.
+  peerB.kill('SIGTERM')
+  await once(peerB, 'exit')
   await up('b', b)
+  t.equal((await containerOf(b, 'shop_web')).id, id)
   await t.resolves(eventually('the new peer serves it', async () => (await inside(b, 'shop_web', wget(held))) === 'api1'))
 
   const address = await inside(a, 'shop_client', lookUp('api'))
