@@ -23,6 +23,21 @@ export function machineShare(): MachineShare {
   return process.platform === 'linux' ? limitedShare(machine, readText) : machine
 }
 
+/** Readings between two searches for limits. A search opens dozens of files, and limits rarely change. */
+const readingsPerSearch = 60
+
+/** Returns a cheap function for repeated readings of `memoryFreeBytes`. It reads only the cgroups that limit memory. */
+export function freeMemoryGauge(machine = { totalmem, freemem }, read: ReadText = readText): () => number {
+  let limiting: readonly string[] = []
+  let readings = 0
+  const isLimiting = (dir: string): boolean =>
+    (memoryLimit(dir, read).memoryBytes ?? Number.POSITIVE_INFINITY) < machine.totalmem()
+  return () => {
+    if (readings++ % readingsPerSearch === 0) limiting = groupDirs(read).filter(isLimiting)
+    return Math.max(0, Math.min(machine.freemem(), ...limiting.flatMap((dir) => memoryLimit(dir, read).memoryFreeBytes ?? [])))
+  }
+}
+
 /** The minimum of the machine's resources and the limits of all cgroups that contain this process. */
 export function limitedShare(machine: MachineShare, read: ReadText): MachineShare {
   const limits = groupDirs(read).flatMap((dir) => [memoryLimit(dir, read), cpuLimit(dir, read)])

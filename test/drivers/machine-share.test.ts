@@ -1,5 +1,5 @@
 import t from 'tap'
-import { limitedShare, machineShare } from '../../lib/drivers/machine-share.js'
+import { freeMemoryGauge, limitedShare, machineShare } from '../../lib/drivers/machine-share.js'
 
 const MiB = 1024 ** 2
 const machine = { cpus: 8, memoryBytes: 16_000 * MiB, memoryFreeBytes: 9_000 * MiB }
@@ -91,4 +91,17 @@ for (const { name, files, share } of cases) {
 t.test('this process has a non-zero share of the machine', async (t) => {
   const { cpus, memoryBytes, memoryFreeBytes } = machineShare()
   t.ok(cpus > 0 && memoryBytes > 0 && memoryFreeBytes >= 0 && memoryFreeBytes <= memoryBytes)
+})
+
+t.test('the gauge agrees with a full reading, and reads no file again unless memory is limited', async (t) => {
+  for (const { name, files, share } of cases) {
+    const paths: string[] = []
+    const gauge = freeMemoryGauge({ totalmem: () => machine.memoryBytes, freemem: () => machine.memoryFreeBytes }, (path) => {
+      paths.push(path)
+      return files[path]
+    })
+    gauge()
+    paths.length = 0
+    t.same([gauge(), paths.length > 0], [{ ...machine, ...share }.memoryFreeBytes, 'memoryBytes' in share], name)
+  }
 })

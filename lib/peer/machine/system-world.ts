@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { cpus, hostname, networkInterfaces } from 'node:os'
-import { machineShare } from '../../drivers/machine-share.js'
+import { freeMemoryGauge, machineShare } from '../../drivers/machine-share.js'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
 
 /** Shared with standalone `skein/raft`. The randomness makes ids and secrets, so it must be unpredictable. */
@@ -67,9 +67,7 @@ export function thisMachinesCpuTimes(): { readonly busy: number; readonly total:
   return { busy, total }
 }
 
-export function thisMachinesFreeMemory(): number {
-  return machineShare().memoryFreeBytes
-}
+export const thisMachinesFreeMemory = freeMemoryGauge()
 
 /** The space available to this user on the disk that holds `path`; undefined if unknown. */
 export async function freeDiskBytes(path: string): Promise<number | undefined> {
