@@ -11,6 +11,8 @@ export const keyBytesMax = 512
 export const valueBytesMax = 1024 * 1024
 /** The limit on all keys and values together. Every manager holds them in memory. */
 export const allKeysBytesMax = 512 * 1024 * 1024
+/** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
+export const ephemeralKeysMax = 20_000
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -37,9 +39,17 @@ export function checkKey({ tables }: Draft, { key, version, value }: OpOf<'kv.ch
 export function limitKey(draft: Draft, { key, ttlMs, lease }: OpOf<'kv.lifetime'>): void {
   const was = draft.tables.key(key)
   if (was === undefined) return
-  if (lease !== undefined) leaseOf(draft, lease)
+  if (lease !== undefined) checkLease(draft, key, lease)
   const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
   draft.write({ kind: 'kv', key, record: { ...was, ...expiry, ...(lease !== undefined && { lease }) } })
+}
+
+function checkLease(draft: Draft, key: string, lease: string): void {
+  leaseOf(draft, lease)
+  const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
+  if (size <= limit) return
+  const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'ephemeral keys', size, limit })
 }
 
 export function incrementKey(draft: Draft, { key, by, ttlMs }: OpOf<'kv.increment'>): void {

@@ -5,12 +5,26 @@ import type { KeyValue } from './view.js'
 export class KeyLifetimes {
   readonly #byTime = new SortedTable<KeyValue>()
   readonly #byLease = new SortedTable<KeyValue>()
+  readonly #counts = new Map<string, number>()
 
   replace(was: KeyValue | undefined, now: KeyValue | undefined): void {
     if (was?.expiresAtMs !== undefined) this.#byTime.delete(timeKey(was))
     if (was?.lease !== undefined) this.#byLease.delete(leasePrefix(was.lease) + was.key)
     if (now?.expiresAtMs !== undefined) this.#byTime.set(timeKey(now), now)
     if (now?.lease !== undefined) this.#byLease.set(leasePrefix(now.lease) + now.key, now)
+    this.#count(was?.lease, -1)
+    this.#count(now?.lease, 1)
+  }
+
+  countOf(lease: string): number {
+    return this.#counts.get(lease) ?? 0
+  }
+
+  #count(lease: string | undefined, by: 1 | -1): void {
+    if (lease === undefined) return
+    const count = this.countOf(lease) + by
+    if (count === 0) this.#counts.delete(lease)
+    else this.#counts.set(lease, count)
   }
 
   /** Earliest first. Keys may be deleted during the iteration. */

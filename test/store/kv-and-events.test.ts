@@ -1,10 +1,13 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { keptRows } from '../../lib/backup/kept-rows.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { EventRecorder } from '../../lib/manager/duties/event-recorder.js'
 import { KeyExpiry } from '../../lib/manager/duties/key-expiry.js'
 import type { Op } from '../../lib/model/command.js'
 import { eventsKept } from '../../lib/model/event.js'
+import { leaseId } from '../../lib/model/lease.js'
+import { ephemeralKeysMax } from '../../lib/store/apply-kv.js'
 import { type Store, tablesFromChunks } from '../../lib/store/index.js'
 import { found, node, openHarness, put, service } from './harness.js'
 
@@ -22,6 +25,22 @@ async function open(level = 3) {
 const ttl = (key: string, ttlMs: number): Op[] => [put(key), { op: 'kv.lifetime', key, ttlMs }]
 const keysOf = (store: Store) => [...store.view().keys('')].map(({ key }) => key).join()
 const eventsOf = (store: Store) => [...store.view().events.values()].map(({ name, action }) => `${name} ${action}`)
+
+t.test('ephemeral keys are limited, stay out of backups, and end with their lease', async (t) => {
+  const { store, submit } = await open()
+  await submit(put('lasting'), { op: 'lease.open', nonce: 'n', node: 'client', epoch: 0, address: '', ttlMs: 1_000, wallMs: 0 })
+  const lease = leaseId('n', store.appliedIndex)
+  const ephemeral = (key: string): Op[] => [put(key), { op: 'kv.lifetime', key, lease }]
+  for (let from = 0; from < ephemeralKeysMax; from += 1_000)
+    await submit(...Array.from({ length: 1_000 }, (_, at) => ephemeral(`k${from + at}`)).flat())
+  await t.rejects(submit(...ephemeral('extra')), { code: 'ERR_SKEIN_TOO_LARGE', message: /key extra: .* use ttlMs/ })
+  await t.resolves(submit(...ephemeral('k0')), 'rewriting a key needs no room')
+  await t.resolves(submit({ op: 'kv.delete', key: 'k0' }, ...ephemeral('extra')))
+  const backedUp = [...keptRows(store.rows(), () => new Uint8Array())].flatMap(({ kind, key }) => (kind === 'kv' ? [key] : []))
+  t.same(backedUp, ['lasting'])
+  await submit({ op: 'lease.end', lease, wallMs: 0 })
+  t.equal(keysOf(store), 'lasting')
+})
 
 t.test('keys expire at their time, unless a later write replaced the lifetime', async (t) => {
   const world = await open()
