@@ -10,6 +10,7 @@ export interface WireError {
 
 const codeForm = /^ERR_SKEIN_[A-Z_]{1,40}$/
 const messageMaxChars = 1024
+const upgradeAdvice = 'that peer runs an older release of skein, so upgrade it and every manager'
 const detailMaxBytes = 2048
 
 /** Serialises an error's code, message and detail. The stack and the cause are never sent. */
@@ -23,6 +24,9 @@ export function errorToWire(error: unknown, method = ''): WireError {
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
   const words = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', words, { method })
+  // The caller adds the remedy, because the older release that sends this error does not.
+  if (code === 'ERR_SKEIN_UNKNOWN_METHOD' && method.startsWith('control.') && !words.endsWith(upgradeAdvice))
+    return new SkeinError(code, `${words}; ${upgradeAdvice}`, { method })
   // Unknown codes from a newer peer pass too. Callers compare codes as strings, and the detail is only displayed.
   const known = code as ErrorCode
   return new SkeinError(known, words, (typeof detail === 'object' && detail !== null ? detail : {}) as ErrorDetail[ErrorCode])
