@@ -17,6 +17,7 @@ const { format, runs } = readArguments(
   3,
 )
 const program = new URL('./apps/app.js', import.meta.url)
+const warmUpLocks = 700
 const rounded = (value: number): number => Math.round(value * 100) / 100
 
 async function lockRows(): Promise<readonly Row[]> {
@@ -25,6 +26,7 @@ async function lockRows(): Promise<readonly Row[]> {
   const [worker, leader] = [await cluster.add('worker'), await cluster.leader()]
   const follower = cluster.apps.find((app) => app !== leader)!
   const rows: Row[] = []
+  await Promise.all([leader, follower, worker].map((app) => app.call('locks', warmUpLocks)))
   for (const [where, app] of Object.entries({ leader, follower, worker })) {
     const timeMs = median(await app.call('locks', 200 * runs))
     rows.push(atMost(`a free lock acquired and released on a ${where}, p50 ms`, rounded(timeMs), 5, 'ms'))
@@ -51,7 +53,8 @@ async function kvRows(): Promise<readonly Row[]> {
       remote: await putsPerSecond((key, value) => client.kv.put(key, value), load),
       etcd: await putsPerSecond(etcdPut, load),
     })
-    await round({ clients: 16, forMs: 2_000 }) // warm-up
+    // V8 compiles the hot code meanwhile. Few clients warm up the code that runs once for each batch.
+    for (const clients of [64, 3]) await round({ clients, forMs: 3_000 })
     const rows: Row[] = []
     for (const clients of [1, 16, 64]) {
       const rounds: Awaited<ReturnType<typeof round>>[] = []
@@ -93,5 +96,6 @@ const report = { machine: machine(), rows: [] as Row[] }
 for (const name of chosen) report.rows.push(...(await rowsOrFault(name, parts.get(name)!)))
 print(report, format, [
   'Three managers with directories and default timing. The rival is a three-member etcd, called over gRPC at its leader.',
+  'Locks and puts are measured warm. skein uses its public client, TLS and an encrypted log; etcd has a minimal client and no encryption.',
 ])
 process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

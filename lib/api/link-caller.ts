@@ -1,4 +1,5 @@
 import { backoffMs } from '../base/backoff.js'
+import { Cancellers } from '../base/cancellers.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
@@ -53,6 +54,7 @@ const noQuorumMs = 3_000
  */
 export class LinkCaller implements ControlCaller {
   readonly #world: LinkCallerWorld
+  readonly #cancellers = new Cancellers()
 
   constructor(world: LinkCallerWorld) {
     this.#world = world
@@ -120,19 +122,19 @@ export class LinkCaller implements ControlCaller {
     o: { deadlineMs: number; signal?: AbortSignal },
   ): Promise<unknown> {
     const { clock, choice } = this.#world
-    const elsewhere = new AbortController()
+    const elsewhere = this.#cancellers.lend(o.signal)
     const cancel = clock.every(lookEveryMs, () => {
       void choice.better(link).then((isFound) => isFound && elsewhere.abort())
     })
-    const signal = o.signal === undefined ? elsewhere.signal : AbortSignal.any([o.signal, elsewhere.signal])
     try {
-      return await link.call(`control.${verb}`, envelope, { ...o, signal })
+      return await link.call(`control.${verb}`, envelope, { deadlineMs: o.deadlineMs, signal: elsewhere.signal })
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
       const { node } = link.identity
       throw new SkeinError('ERR_SKEIN_LINK_LOST', `manager ${node} knows no leader; another one does`, { node }, { cause: error })
     } finally {
       cancel()
+      elsewhere.release()
     }
   }
 

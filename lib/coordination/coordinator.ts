@@ -16,6 +16,7 @@ import type { HolderWorld } from './world.js'
 
 /** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
 const farewellMs = 1_000
+const always = (): boolean => true
 
 export class Coordinator {
   readonly #world: HolderWorld
@@ -69,12 +70,26 @@ export class Coordinator {
 
   /** @param term The Raft term in which this peer leads, or undefined if it does not lead. */
   leadsIn(term: number | undefined): void {
-    if (term === this.#leadingTerm || this.#stopped !== undefined) return
+    if (this.#stopped !== undefined) return
+    this.#prepareToLead()
+    if (term === this.#leadingTerm) return
     this.#leadingTerm = term
     for (const runner of this.#leaderWork) {
       void runner.stop('this peer no longer leads')
       if (term !== undefined) runner.start()
     }
+  }
+
+  get hasLeaderWork(): boolean {
+    return this.#leaderWork.size > 0
+  }
+
+  readonly #isCandidate = (): boolean => this.hasLeaderWork && this.#world.mayLead?.() === true
+
+  /** Opens the leases of leader work before an election, which shortens a takeover. A runner retries and reports failures. */
+  #prepareToLead(): void {
+    if (!this.#isCandidate()) return
+    for (const { offer } of this.#leaderWork) this.#pool.get(offer.terms, this.#isCandidate).catch(() => undefined)
   }
 
   /** Reports a lost link to a manager. Only the leader needs this, because its own leases use no link that could break. */
@@ -85,7 +100,7 @@ export class Coordinator {
   /** A lease that stays open until the process stops. If its signal aborts, the next call opens a new lease. */
   async processLease({ signal }: Pick<CallHead, 'signal'> = {}): Promise<{ readonly id: string; readonly signal: AbortSignal }> {
     for (;;) {
-      const opened = this.#pool.get(defaultTerms, 'pinned')
+      const opened = this.#pool.get(defaultTerms, always)
       const lease = await (signal === undefined ? opened : abortable(opened, signal, 'lease'))
       if (lease.isLive()) return lease
     }
@@ -125,6 +140,7 @@ export class Coordinator {
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)
     if (kind !== 'leader' || this.#leadingTerm !== undefined) runner.start()
+    this.#prepareToLead()
     const stop = async (): Promise<void> => {
       this.#leaderWork.delete(runner)
       if (this.#named.get(name) === runner) this.#named.delete(name)

@@ -19,7 +19,7 @@ const opensMax = 3
 interface Entry {
   readonly opened: Promise<HeldLease>
   isUsed: boolean
-  isPinned: boolean
+  readonly pins: Set<() => boolean>
 }
 
 export class LeasePool {
@@ -32,13 +32,13 @@ export class LeasePool {
     this.#world = world
   }
 
-  /** @param use `pinned` keeps the lease open without claims. */
-  get(terms: LeaseTerms, use: 'claims' | 'pinned' = 'claims'): Promise<HeldLease> {
+  /** @param pin While this returns true, the lease stays open without claims. */
+  get(terms: LeaseTerms, pin?: () => boolean): Promise<HeldLease> {
     if (this.#closedBy !== undefined) return Promise.reject(this.#closedBy)
     const key = `${terms.ttlMs} ${terms.mayExtend}`
     const entry = this.#entries.get(key) ?? this.#add(key, terms)
     entry.isUsed = true
-    entry.isPinned ||= use === 'pinned'
+    if (pin !== undefined) entry.pins.add(pin)
     return entry.opened
   }
 
@@ -57,7 +57,7 @@ export class LeasePool {
 
   #add(key: string, terms: LeaseTerms): Entry {
     const opened = this.#openLease(terms).then((lease) => this.#keep(key, entry, lease))
-    const entry: Entry = { opened, isUsed: true, isPinned: false }
+    const entry: Entry = { opened, isUsed: true, pins: new Set() }
     opened.catch(() => this.#entries.delete(key))
     this.#entries.set(key, entry)
     return entry
@@ -83,7 +83,7 @@ export class LeasePool {
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
     if (this.#closedBy !== undefined) throw this.#closedBy
     const cancel = this.#world.clock.every(idleMs, () => {
-      if (!entry.isUsed && !entry.isPinned && lease.claims.size === 0) void lease.close(undefined)
+      if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin())) void lease.close(undefined)
       entry.isUsed = false
     })
     lease.signal.addEventListener('abort', () => {

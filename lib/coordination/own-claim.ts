@@ -12,7 +12,9 @@ export class OwnClaim implements ClaimListener {
   /** Aborts when the claim is lost or released. */
   readonly signal: AbortSignal
   readonly #ended = new AbortController()
-  readonly #yielding = new AbortController()
+  /** Created on first use, because locks never yield. */
+  #yielding: AbortController | undefined
+  #shouldYield = false
   readonly #grant = deferred<Grant | undefined>()
   #asked: Promise<'queued' | 'refused'> = Promise.resolve('refused')
   #released: Promise<void> | undefined
@@ -25,6 +27,8 @@ export class OwnClaim implements ClaimListener {
 
   /** Aborts when the leader wants the duty on another peer, or when `signal` aborts. */
   get yielding(): AbortSignal {
+    this.#yielding ??= new AbortController()
+    if (this.#shouldYield) this.#yielding.abort()
     return this.#yielding.signal
   }
 
@@ -53,13 +57,18 @@ export class OwnClaim implements ClaimListener {
 
   granted(grant: Grant): void {
     this.#grant.resolve(grant)
-    if (grant.shouldYield) this.#yielding.abort()
+    if (grant.shouldYield) this.#yield()
+  }
+
+  #yield(): void {
+    this.#shouldYield = true
+    this.#yielding?.abort()
   }
 
   /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
   lost(reason: unknown): void {
     this.#ended.abort(reason)
-    this.#yielding.abort(reason)
+    this.#yield()
     this.#grant.resolve(undefined)
   }
 

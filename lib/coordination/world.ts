@@ -11,6 +11,8 @@ export interface HolderWorld {
   readonly logger: Pick<Logger, 'warn'>
   /** A client has no epoch. */
   self(): { readonly node: string; readonly epoch?: number }
+  /** True on a manager. */
+  mayLead?(): boolean
   /** A second route to the leader, through another manager. */
   detour?(): ControlCaller | undefined
   /** True if so many managers refuse this peer's connections that the rest are no majority. Never rejects. */

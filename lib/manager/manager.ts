@@ -180,6 +180,11 @@ export class Manager {
     await this.store.close()
   }
 
+  /** Transfers leadership if possible, and continues as a follower. Never rejects. */
+  handOver(): Promise<void> {
+    return handOver(this.#departureWorld())
+  }
+
   /** Notifies listeners that this manager no longer leads, before another manager can take over. */
   async #endLeadership(): Promise<void> {
     const wasLeading = this.#leadership.term !== undefined
@@ -316,7 +321,7 @@ export class Manager {
   status(): Status {
     const { term, leader, commitIndex, appliedIndex, conf, role } = this.raft.status()
     const voters = conf.voters.length
-    const reachable = conf.voters.filter((id) => this.#reachable().has(id)).length
+    const reachable = this.#reachable().size
     const node = this.store.view().node(this.#o.node)
     const leaderNode = this.leaderNode()
     return {
@@ -528,6 +533,8 @@ export class Manager {
         throw this.#notLeader()
       },
       status: () => this.status(),
+      node: o.node,
+      quorum: () => this.raft.quorum(),
       leading: () => this.leading,
       term: () => this.term,
       isStopped: () => this.#isStopped,

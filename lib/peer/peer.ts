@@ -63,6 +63,7 @@ import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
 import { drainNode } from './stopping/drain-node.js'
+import { handOverEarly } from './stopping/hand-over-early.js'
 import { refuseStop, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
@@ -163,6 +164,7 @@ class RunningPeer implements Peer {
       random,
       logger: options.logger,
       self: () => this.#known(),
+      mayLead: () => this.#usableManager !== undefined,
       detour: () => (this.#usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
@@ -761,6 +763,8 @@ class RunningPeer implements Peer {
     // Locks and duties are handed over first, while this peer can still make calls.
     await this.#coordinator.stop(deserted)
     this.#agent?.announceStop()
+    if (failure === undefined && this.#coordinator.hasLeaderWork)
+      await handOverEarly(this.#manager, this.#agent, this.#clock, deserted)
     this.#stopping.abort()
     if (this.#onAbort !== undefined) this.#o.signal?.removeEventListener('abort', this.#onAbort)
     await this.#parts.stop()

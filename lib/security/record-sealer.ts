@@ -69,7 +69,8 @@ export class RecordSealer {
     head[0] = version
     head.set(this.#salt, 1)
     writeCounter(head, this.#sealed++)
-    const cipher = createCipheriv(algorithm, this.#key, nonceOf(head)).setAAD(place)
+    const cipher = createCipheriv(algorithm, this.#key, nonceOf(head))
+    if (place.length > 0) cipher.setAAD(place)
     return Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
   }
 
@@ -82,7 +83,8 @@ export class RecordSealer {
     if (whole.length < sealedExtraBytes || !isSealed(whole)) throw corrupt(what, 'it is cut short')
     const key = this.#keyFor(whole.subarray(1, 1 + saltBytes))
     try {
-      const decipher = createDecipheriv(algorithm, key, nonceOf(whole), { authTagLength: tagBytes }).setAAD(place)
+      const decipher = createDecipheriv(algorithm, key, nonceOf(whole), { authTagLength: tagBytes })
+      if (place.length > 0) decipher.setAAD(place)
       decipher.setAuthTag(whole.subarray(whole.length - tagBytes))
       const plain = decipher.update(whole.subarray(headBytes, whole.length - tagBytes))
       decipher.final() // checks the tag; GCM holds no bytes back

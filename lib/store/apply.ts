@@ -124,7 +124,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   const outcome = attempt(draft, command.ops)
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)
-  remember(draft, command.requestId, outcome)
+  remember(tables, command.requestId, outcome)
   return { outcome, changes }
 }
 
@@ -152,10 +152,10 @@ function unknownOp(op: Op): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: 'ops' })
 }
 
-function remember(draft: Draft, id: string, outcome: Outcome): void {
-  const { counters, cluster } = draft.tables
+function remember(tables: Tables, id: string, outcome: Outcome): void {
+  const { counters, cluster } = tables
   // Do not store the message. Releases may word it differently, and their tables would diverge.
   const kept = outcome.ok || levelOf(cluster) < 2 ? outcome : { ...outcome, message: '' }
-  draft.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept } })
-  draft.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })
+  tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept } })
+  tables.write({ kind: 'counters', key: '', record: { ...counters, requests: counters.requests + 1 } })
 }

@@ -17,7 +17,7 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
  * @throws {SkeinError} why an operation is refused
  */
 export function decide(view: View, ops: readonly Op[]): readonly Op[] {
-  if (levelOf(view.cluster) < 2) return ops
+  if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
   return ops.flatMap((op) => {
     if (op.op === 'service.create' || op.op === 'service.update') refuseCycle(op.spec, (name) => view.serviceByName(name)?.spec)
     if (op.op === 'service.create') return decideCreate(view, op)

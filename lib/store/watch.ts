@@ -141,8 +141,8 @@ class Watcher {
       if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) continue
       this.#queuedBytes += valueBytes(change)
       if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
+      this.wake()
     }
-    this.wake()
   }
 
   lose(): void {

@@ -135,6 +135,7 @@ export class SimProcess {
       random: cluster.random,
       logger: { warn: (o, words) => this.warnings.push('error' in o ? `${words}: ${String(o.error)}` : words) },
       self: () => ({ node: id, epoch }),
+      mayLead: () => true,
       isRefused: async () => this.network === 'rejected',
     })
     this.app = { id, ...this.coordinator.api, onLeader: this.coordinator.onLeader }

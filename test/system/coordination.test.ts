@@ -7,17 +7,20 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import cron from 'node-cron'
 import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
 import { runCoordinator } from '../../lib/coordination/node-cron.js'
-import { connect, type Peer, restoreBackup, type Turn, writeBackup } from '../../lib/index.js'
+import { connect, inlineDriver, type Peer, restoreBackup, type Turn, writeBackup } from '../../lib/index.js'
 import { recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
 import { eventually, freshDir, startPeer } from '../cluster/support.js'
 
 t.setTimeout(240_000)
 const timing = { tickMs: 100, electionTicks: 10 }
 const dir = freshDir(t)
-const a = await startPeer(t, { name: 'a', dir, timing })
-const b = await startPeer(t, { name: 'b', join: await a.invite('manager'), timing })
-const c = await startPeer(t, { name: 'c', join: await a.invite('manager'), timing })
+const tasksMayEnd = deferred()
+const slowTasks = () => ({ timing, drivers: [inlineDriver({ functions: { slow: () => tasksMayEnd.promise } })] })
+const a = await startPeer(t, { name: 'a', dir, ...slowTasks() })
+const b = await startPeer(t, { name: 'b', join: await a.invite('manager'), ...slowTasks() })
+const c = await startPeer(t, { name: 'c', join: await a.invite('manager'), ...slowTasks() })
 const worker = await startPeer(t, { name: 'w', join: await a.invite('worker') })
 const client = await connect(await a.invite('worker'))
 t.teardown(() => client.stop())
@@ -86,7 +89,7 @@ await t.test('node-cron runs each time of a distributed task once', async (t) =>
   t.same([...new Set(skipped)], ['not-elected'])
 })
 
-await t.test('leader work moves when the leader stops, and locks survive', async (t) => {
+await t.test('leader work moves before the tasks of a stopping leader have ended, and locks survive', async (t) => {
   await votersAre(a, 3)
   await using lock = await worker.locks.acquire('kept', { leaseMs: 60_000 })
   const turns: Turn[] = []
@@ -99,8 +102,13 @@ await t.test('leader work moves when the leader stops, and locks survive', async
     t.teardown(() => work.stop())
   }
   const first = await eventually('leader work', async () => turns.at(-1))
-  await [a, b, c].find(({ id }) => id === first.node)?.stop()
+  t.teardown(() => tasksMayEnd.resolve())
+  const task = { driver: 'inline', command: ['slow'], stopGraceMs: 600_000 }
+  await a.services.create({ name: 'slow', task, placement: { constraints: [`node.id == ${first.node}`] } }, { wait: true })
+  const stopped = [a, b, c].find(({ id }) => id === first.node)?.stop()
   await eventually('leader work elsewhere', async () => turns.at(-1)?.node !== first.node)
+  tasksMayEnd.resolve()
+  await stopped
   t.notOk(lock.signal.aborted)
 })
 

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
 import { maybeStaleVerbs, readVerbs, unknownOutcome } from '../../api/control.js'
 import type { Status } from '../../api/types.js'
+import { Cancellers } from '../../base/cancellers.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
@@ -27,6 +28,7 @@ const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { 
 export class ControlServer implements ControlCaller {
   readonly #world: ControlWorld
   readonly #verbs: Handlers<Verb>
+  readonly #cancellers = new Cancellers()
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
 
@@ -82,7 +84,7 @@ export class ControlServer implements ControlCaller {
   #route<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     if (this.#world.leading()) return this.carryOut(verb, params, head)
     const leader = this.#world.leaderNode()
-    if (leader === undefined || leader === this.#world.status().node) throw noLeader
+    if (leader === undefined || leader === this.#world.node) throw noLeader
     return this.#ask(leader, verb, params, head)
   }
 
@@ -101,19 +103,19 @@ export class ControlServer implements ControlCaller {
    */
   async #ask<V extends Verb>(leader: string, verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     const { clock, forward, leaderNode } = this.#world
-    const deposed = new AbortController()
+    const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {
       if (leaderNode() !== leader) deposed.abort()
     })
-    const signal = head.signal === undefined ? deposed.signal : AbortSignal.any([head.signal, deposed.signal])
     try {
-      return await forward(leader, verb, params, { ...head, signal })
+      return await forward(leader, verb, params, { ...head, signal: deposed.signal })
     } catch (error) {
       if (!deposed.signal.aborted || head.signal?.aborted) throw error
       const words = `node ${leader} does not lead any more, and has not answered`
       throw new SkeinError('ERR_SKEIN_LINK_LOST', words, { node: leader }, { cause: error })
     } finally {
       cancel()
+      deposed.release()
     }
   }
 
@@ -143,7 +145,7 @@ export class ControlServer implements ControlCaller {
   ): AsyncIterable<ControlStreams[V][1]> {
     if (verb === 'watch' || verb === 'backup') return this.carryOutStream(verb, params, signal)
     const leader = this.#world.leaderNode()
-    if (!this.#world.leading() && leader !== undefined && leader !== this.#world.status().node) {
+    if (!this.#world.leading() && leader !== undefined && leader !== this.#world.node) {
       return this.#world.forwardStream(leader, verb, params, signal)
     }
     return this.carryOutStream(verb, params, signal)
@@ -181,7 +183,7 @@ export class ControlServer implements ControlCaller {
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
   #refuseWithoutQuorum(verb: Verb): void {
-    const { voters, reachable } = this.#world.status().quorum
+    const { voters, reachable } = this.#world.quorum()
     if (reachable > voters / 2) return
     throw new SkeinError(
       'ERR_SKEIN_NO_QUORUM',

@@ -25,7 +25,7 @@ const steadyMs = 60_000
 
 export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof LeaseVerbs> {
   const { store, clock, electionMs } = world
-  const write = (change: LeaseChange, head: CallHead) => submit([{ ...change, wallMs: clock.wallMs() }], head)
+  const write = (change: LeaseChange, head: CallHead) => submit([{ wallMs: clock.wallMs(), ...change }], head)
   const runsOf = (ticket: string): readonly Run[] => {
     const { leases } = store.view()
     return leases.duty(leases.claim(ticket)?.name ?? '')?.runs ?? []

@@ -20,6 +20,9 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status
+  readonly node: string
+  /** Valid on the leader. Every write asks, so this is much cheaper than `status`. */
+  quorum(): Pick<Status['quorum'], 'voters' | 'reachable'>
   /** True while this manager leads and its duties run. */
   leading(): boolean
   /** Aborts when this manager's current leadership ends. */

@@ -41,7 +41,7 @@ interface Tracked {
   feed: Feed | undefined
 }
 
-/** An open stream. The lease's claims bound the set of unsent tickets. */
+/** An open stream. Each renewal flushes the unsent tickets. */
 interface Feed {
   readonly unsent: Set<string>
   sent: number
@@ -88,6 +88,7 @@ export class LeaseKeeper implements Duty {
     if (this.#stopping.signal.aborted) throw notLeader()
     const tracked = this.#renewable(id)
     if (tracked === undefined) throw leaseEnded()
+    tracked.feed?.wake?.()
     return tracked.feed?.sent ?? null
   }
 
@@ -142,9 +143,12 @@ export class LeaseKeeper implements Duty {
 
   #send(ticket: string): void {
     const claim = this.#leases.claim(ticket)
-    const feed = claim?.fence === undefined ? undefined : this.#tracked.get(claim.lease)?.feed
+    if (claim?.fence === undefined) return
+    const { feed, lease } = this.#tracked.get(claim.lease) ?? {}
     feed?.unsent.add(ticket)
-    feed?.wake?.()
+    // The answer to the request already carries the grant of a free lock. The stream repeats that grant at the next renewal.
+    const wasFree = claim.kind === 'lock' && claim.fence - claim.version === lease?.fenceBase
+    if (!wasFree) feed?.wake?.()
   }
 
   #spreadSoon(): void {

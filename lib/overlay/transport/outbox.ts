@@ -149,6 +149,7 @@ export class Outbox {
       )
     }
     if (bound === 'bounded' && this.#ordered.bytes >= orderedMaxBytes) throw busy(this.#ordered.bytes)
+    if (message.length < orderedFrameBytes) this.#connection.cork?.()
     for (const frame of framesOf(this.version, channel, message, orderedFrameBytes)) this.#ordered.push(frame)
     this.pump()
     if (this.#ordered.bytes > overrunBytes) this.#overrun()

@@ -108,6 +108,30 @@ interface Incoming {
   isDropped: boolean
 }
 
+/** A class, because V8 is slow to create an object literal that has a getter. */
+class CallContext implements RpcContext {
+  readonly identity: Identity
+  readonly link: RpcLink
+  readonly binding: Uint8Array
+  readonly deadlineMs: number | undefined
+  readonly chunks: AsyncIterable<Uint8Array>
+  readonly #abort: AbortController
+
+  constructor(link: RpcLink, { abort, inlet }: Incoming, deadlineMs: number | undefined) {
+    this.identity = link.identity
+    this.link = link
+    this.binding = link.binding
+    this.deadlineMs = deadlineMs
+    this.chunks = chunksOf(inlet)
+    this.#abort = abort
+  }
+
+  /** Created lazily: a signal costs more than the rest of a small call, and most handlers need none. */
+  get signal(): AbortSignal {
+    return this.#abort.signal
+  }
+}
+
 const callsMax = 1024
 /** The call limit between managers. A manager relays for all its clients and workers, and none of them may exhaust the limit. */
 const relayedMax = 16 * callsMax
@@ -370,17 +394,7 @@ export class Rpc {
     }
     this.#incoming.set(id, call)
     this.#incomingBytes += sizeBytes
-    const context: RpcContext = {
-      identity: link.identity,
-      link,
-      binding: link.binding,
-      // Created lazily: a signal costs more than the rest of a small call, and most handlers need none.
-      get signal() {
-        return call.abort.signal
-      },
-      deadlineMs: deadlineMs === 0 ? undefined : deadlineMs,
-      chunks: chunksOf(call.inlet),
-    }
+    const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
     void this.#run(id, call, method, () => handler(params, context))
   }
 

@@ -250,6 +250,7 @@ class WsConnection implements Connection {
   readonly shown: Uint8Array | undefined
   readonly binding: Uint8Array
   readonly #socket: WebSocket
+  readonly #tls: TLSSocket
   #user: ConnectionUser | undefined
   #end: ConnectionEnd | undefined
   #fault: Error | undefined
@@ -260,6 +261,7 @@ class WsConnection implements Connection {
     this.shown = tls.getX509Certificate()?.raw
     this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
     this.#socket = socket
+    this.#tls = tls
     // Pause until `open` supplies a receiver.
     socket.pause()
     socket.on('message', (data) => this.#user?.message(data as Buffer))
@@ -287,6 +289,12 @@ class WsConnection implements Connection {
     })
   }
 
+  cork(): void {
+    if (this.#tls.writableCorked > 0) return
+    this.#tls.cork()
+    process.nextTick(() => this.#tls.uncork())
+  }
+
   close(reason: string): void {
     // A paused socket would never read the other end's close frame.
     this.#socket.resume()
@@ -294,6 +302,7 @@ class WsConnection implements Connection {
   }
 
   destroy(): void {
+    this.#tls.uncork()
     this.#socket.terminate()
   }
 

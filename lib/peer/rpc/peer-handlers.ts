@@ -54,6 +54,9 @@ const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), pie
 /** Verbs that return a join token, which grants access to the cluster. */
 const tokenVerbs: ReadonlySet<string> = new Set<Verb>(['invite', 'tokens.rotate'])
 
+/** Frequent writes that a leader proposes at once. Cancelling cannot undo a proposal, so these save the cost of a signal. */
+const briefVerbs = new Set<Verb>(['kv.put', 'kv.delete', 'kv.increment', 'kv.transaction', 'claims.ask', 'claims.drop'])
+
 /** Fills `handlers`; called once, before the first link. */
 export function installHandlers(handlers: Map<string, RpcHandler>, world: HandlerWorld): void {
   const manager = (): Manager => {
@@ -66,15 +69,18 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     })
   }
   for (const verb of verbs) {
-    handlers.set(`control.${verb}`, async (value, { signal, identity, link }) => {
+    const isBrief = briefVerbs.has(verb)
+    handlers.set(`control.${verb}`, async (value, context) => {
+      const { identity, link } = context
       const { params, requestId, deadlineMs, forwarded, by: said, who: named } = read(envelopeSchema, value)
       const by = workerAsking(identity, said)
       const who = verb.startsWith('kv.') ? undefined : requester(identity, link, named)
-      const head = { requestId, deadlineMs, signal, who, ...(by !== undefined && { by }) }
+      const own = world.manager()
+      const signal = isBrief && own?.leading ? undefined : context.signal
+      const head = { requestId, deadlineMs, who, ...(signal && { signal }), ...(by !== undefined && { by }) }
       const known = restricted(verb, readParams(verb, params), identity)
       const refusal = 'ref' in known ? authorizeNode(identity, `control.${verb}`, known.ref) : undefined
       if (refusal !== undefined) throw refusal
-      const own = world.manager()
       if (own === undefined) return await world.relay.call(verb, known, head)
       const answer = forwarded ? await own.control.carryOut(verb, known, head) : await own.control.call(verb, known, head)
       if (identity.role === 'operator' && tokenVerbs.has(verb)) {

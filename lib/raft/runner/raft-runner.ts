@@ -171,7 +171,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#stuckDisk = new StuckDisk({
       patienceMs: 5 * this.#electionMs,
       writingSinceMs: () => this.#appender.writingSinceMs,
-      heirs: () => this.#quorum().answering.filter((id) => id !== options.id),
+      heirs: () => this.quorum().answering.filter((id) => id !== options.id),
       node: this.#node,
     })
     this.#ticker = new Ticker(clock, options.tickMs, () => this.#tick())
@@ -352,9 +352,14 @@ export class RaftRunner implements AsyncDisposable {
     return { role: roleOf(status), leader: status.lead }
   }
 
+  /** The `quorum` of `status`, without the cost of the rest. */
+  quorum(): QuorumStatus {
+    return this.#contacts.quorum(this.#options.id, this.#applier.conf, this.#options.electionTicks)
+  }
+
   status(): RaftRunnerStatus {
     const transfers = [...this.#outgoing.transfers, ...this.#incoming.transfers]
-    return runnerStatusOf(this.#node, this.#applier, this.#quorum(), transfers)
+    return runnerStatusOf(this.#node, this.#applier, this.quorum(), transfers)
   }
 
   /**
@@ -488,7 +493,7 @@ export class RaftRunner implements AsyncDisposable {
       const nowMs = this.#options.clock.now()
       this.#stuckDisk.look(nowMs)
       this.#proposals.expire(nowMs)
-      this.#reader.tick(nowMs, () => this.#quorum())
+      this.#reader.tick(nowMs, () => this.quorum())
     })
     this.#takeTurn()
   }
@@ -560,10 +565,6 @@ export class RaftRunner implements AsyncDisposable {
 
   get #electionMs(): number {
     return this.#options.electionTicks * this.#options.tickMs
-  }
-
-  #quorum(): QuorumStatus {
-    return this.#contacts.quorum(this.#options.id, this.#applier.conf, this.#options.electionTicks)
   }
 
   #refuseUnlessRunning(): void {

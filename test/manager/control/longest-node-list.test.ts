@@ -38,6 +38,7 @@ t.test('the largest possible node list fits in one message', async (t) => {
   const world = {
     store,
     status: () => ({ quorum: { voters: 1, reachable: 1 } }),
+    quorum: () => ({ voters: 1, reachable: 1 }),
     leading: () => true,
     linearizable: async () => undefined,
     raftRole: () => 'learner',

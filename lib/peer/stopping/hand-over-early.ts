@@ -1,0 +1,25 @@
+/** Passes leadership on before a stopping leader's tasks stop. The app's leader work would otherwise pause until they have. */
+import type { Agent } from '../../agent/index.js'
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+import type { Manager } from '../../manager/index.js'
+
+/** After this time the peer stops without a session, and the new leader learns of the stop from gossip. */
+const sessionWithinMs = 1_000
+const lookEveryMs = 10
+
+/** Never rejects. @param deserted Aborts when too few managers remain to answer. */
+export async function handOverEarly(
+  manager: Pick<Manager, 'leading' | 'handOver'> | undefined,
+  agent: Pick<Agent, 'session' | 'reserved'> | undefined,
+  clock: Clock,
+  deserted: AbortSignal,
+): Promise<void> {
+  if (!manager?.leading || agent === undefined || agent.reserved().tasks === 0) return
+  const { session: old } = agent
+  await manager.handOver()
+  // The agent needs a session with the new leader to report the end of its tasks.
+  const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)
+  const endMs = clock.now() + sessionWithinMs
+  while (!hasSession() && clock.now() < endMs && !deserted.aborted) await pause(clock, lookEveryMs)
+}
