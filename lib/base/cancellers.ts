@@ -1,5 +1,4 @@
 /** Reuses abort controllers that never aborted. On Node 20, creating a signal costs as much as the rest of a small call. */
-import { whenAborted } from './abort.js'
 
 /** Calls beyond this many at once create their own controllers. */
 const sparesMax = 256
@@ -13,16 +12,17 @@ export class Cancellers {
    */
   lend(parent: AbortSignal | undefined): { readonly signal: AbortSignal; abort(): void; release(): void } {
     const controller = this.#spares.pop() ?? new AbortController()
-    const unlisten = whenAborted(parent, () => controller.abort(parent?.reason))
     let isLent = true
     return {
-      signal: controller.signal,
+      // Many calls may share the parent. A listener for each call would make Node warn of a leak.
+      signal: parent === undefined ? controller.signal : AbortSignal.any([parent, controller.signal]),
       abort: () => {
         if (isLent) controller.abort()
       },
       release: () => {
-        unlisten()
-        if (isLent && !controller.signal.aborted && this.#spares.length < sparesMax) this.#spares.push(controller)
+        // A signal remembers every signal that was derived from it.
+        const isClean = parent === undefined && !controller.signal.aborted
+        if (isLent && isClean && this.#spares.length < sparesMax) this.#spares.push(controller)
         isLent = false
       },
     }
