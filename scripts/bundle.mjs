@@ -13,6 +13,7 @@ import { bundlePages } from './pages.mjs'
 const entries = {
   index: 'lib/index.ts',
   raft: 'lib/raft/index.ts',
+  'raft-core': 'lib/raft/core/index.ts',
   drivers: 'lib/drivers/index.ts',
   compose: 'lib/compose/index.ts',
   'node-cron': 'lib/coordination/node-cron.ts',

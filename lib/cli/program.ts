@@ -7,6 +7,7 @@ import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
 import { addEventsCommand } from './commands/events.js'
 import { addKvCommands } from './commands/kv.js'
+import { addLabCommand } from './commands/lab.js'
 import { addLevelCommands } from './commands/level.js'
 import { addNetworkCommands } from './commands/network.js'
 import { addNodeCommands } from './commands/node.js'
@@ -38,6 +39,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addSharedOptions(program)
   const act = actIn(world, finish)
   addDemoCommand(program, world, finish)
+  addLabCommand(program, world, finish)
   addUpCommand(program, world, finish)
   addClusterCommands(program, act)
   addLevelCommands(program, act)

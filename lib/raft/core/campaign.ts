@@ -1,4 +1,3 @@
-import { compareBytes } from '../../base/bytes.js'
 import { isConfChange } from './conf-change.js'
 import { type Message, makeMessage } from './messages.js'
 import type { Raft } from './raft.js'
@@ -10,11 +9,11 @@ import type { Raft } from './raft.js'
  */
 export type CampaignKind = 'pre-election' | 'election' | 'transfer'
 
-const TRANSFER_CONTEXT: Uint8Array = Buffer.from('CampaignTransfer', 'latin1')
+const TRANSFER_CONTEXT: Uint8Array = new TextEncoder().encode('CampaignTransfer')
 
 /** True for a vote request that is part of a leadership transfer. */
 export function isTransferVote(m: Message): boolean {
-  return m.context !== null && compareBytes(m.context, TRANSFER_CONTEXT) === 0
+  return m.context?.length === TRANSFER_CONTEXT.length && m.context.every((byte, at) => byte === TRANSFER_CONTEXT[at])
 }
 
 /** Campaigns, if this peer may. */

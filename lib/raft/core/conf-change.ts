@@ -17,14 +17,14 @@ export function encodeConfChange(change: ConfChange): { readonly type: EntryType
   } else if (change.transition === 'implicit' || change.transition === 'explicit') {
     words.unshift(change.transition)
   }
-  return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: Buffer.from(words.join(' '), 'latin1') }
+  return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: new TextEncoder().encode(words.join(' ')) }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the data is not a configuration change */
 export function decodeConfChange(
   entry: Pick<Entry, 'type' | 'data' | 'index'>,
 ): ConfChange & Required<Pick<ConfChange, 'transition'>> {
-  const text = Buffer.from(entry.data).toString('latin1')
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(entry.data)
   const words = text === '' ? [] : text.split(' ')
   const transition = words[0] === 'implicit' || words[0] === 'explicit' ? words[0] : 'auto'
   const changes = (transition === 'auto' ? words : words.slice(1)).map((word) => parseSingle(word, entry.index))

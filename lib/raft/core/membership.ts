@@ -240,6 +240,12 @@ export class Tracker implements Acknowledged {
     if (!this.#votes.has(id)) this.#votes.set(id, vote === 'granted')
   }
 
+  /** A voter's answer in the present election; undefined until it arrives. */
+  voteOf(id: RaftId): 'granted' | 'rejected' | undefined {
+    if (!this.#votes.has(id)) return undefined
+    return this.#votes.get(id) ? 'granted' : 'rejected'
+  }
+
   voteResult(): VoteResult {
     return this.#voters.voteResult(this.#votes)
   }

@@ -1,0 +1,52 @@
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Command, Option } from 'commander'
+import { SkeinError } from '../../base/errors.js'
+import { parseListen } from '../../overlay/transport/addresses.js'
+import { readPage } from '../../web/read-page.js'
+import { exitCodes } from '../exit-codes.js'
+import type { CliWorld } from '../world.js'
+
+/** The port is fixed so that links to runs, such as those in docs/lessons.md, work on every machine. */
+const usualAddress = '127.0.0.1:7238'
+
+export function addLabCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
+  program
+    .command('lab')
+    .description("serve the Raft lab: skein's Raft core in a browser, with faults to inject and ten lessons")
+    .option('--listen <host:port>', `where to serve the page (default ${usualAddress}, or a free port if that is taken)`)
+    .addOption(new Option('--out <file>', 'write the lab as one HTML file that works offline, and exit').conflicts('listen'))
+    .action(async ({ listen, out }: { listen?: string; out?: string }) => {
+      if (out === undefined) await serve(world, listen)
+      else await save(world, resolve(world.cwd, out))
+      finish(exitCodes.done)
+    })
+}
+
+async function serve(world: CliWorld, listen: string | undefined): Promise<void> {
+  const { host, port } = parseListen(listen ?? usualAddress)
+  const { serveLab } = await import('../../web/raft-lab/serve.js')
+  const lab = await serveLab(host, port).catch((error: Error) =>
+    listen === undefined ? serveLab(host, 0) : refuse('listen', listen, error),
+  )
+  await new Promise<void>((interrupted) => {
+    const unsubscribe = world.onSignal(() => {
+      unsubscribe()
+      interrupted()
+    })
+    world.stdout.write(`${lab.url}\n`)
+    world.stderr.write('Open this address in a browser. Ctrl-C stops serving the Raft lab.\n')
+  })
+  await lab.stop()
+}
+
+async function save(world: CliWorld, path: string): Promise<void> {
+  const { html } = await readPage('raft-lab')
+  await writeFile(path, html).catch((error: Error) => refuse('out', path, error))
+  world.stdout.write(`${pathToFileURL(path)}\n`)
+}
+
+function refuse(option: string, got: string, cause: Error): never {
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: cannot use ${got} (${cause.message})`, { option, got }, { cause })
+}

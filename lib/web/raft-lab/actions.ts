@@ -1,0 +1,123 @@
+/** What each verb of a script does to the cluster. An action that is impossible leaves a note with the reason. */
+import { below } from '../../base/random.js'
+import type { LabCluster } from './cluster.js'
+import { namesOf } from './explain.js'
+import { type Action, serversMax, serversMin, type Verb } from './link.js'
+import { delayMs, type Flight } from './network.js'
+import { diskMs, electionTick, type Server } from './server.js'
+
+type Handler = (cluster: LabCluster, ...args: number[]) => void
+
+export function perform(cluster: LabCluster, { verb, args }: Action): void {
+  handlers[verb](cluster, ...args)
+}
+
+const handlers: Record<Verb, Handler> = {
+  crash: onServer('crashes and keeps only its disk', (server) => server.crash()),
+  restart: onServer('restarts from its disk', (server) => server.restart()),
+  wipe: onServer('restarts with an erased disk, which Raft does not allow', (server) => server.wipe()),
+  pause: onRunning('is paused: its clock stops and its messages queue up', (server) => {
+    server.power = 'paused'
+  }),
+  resume: onServer('resumes', (server) => {
+    server.power = 'up'
+  }),
+  slow: onServer(`now takes ${diskMs.slow} ms for a disk write`, (server) => {
+    server.diskSpeed = 'slow'
+  }),
+  fast: onServer(`now takes ${diskMs.fast} ms for a disk write`, (server) => {
+    server.diskSpeed = 'fast'
+  }),
+  timeout: onRunning('is told to time out', (server, cluster) => cluster.drive(server, (node) => node.campaign())),
+  propose: onRunning('receives a write from a client', (server, cluster) =>
+    cluster.drive(server, (node) => node.propose(new TextEncoder().encode(`x=${++cluster.proposals}`))),
+  ),
+  read: onRunning('receives a read from a client', (server, cluster) =>
+    cluster.drive(server, (node) => node.readIndex(new TextEncoder().encode(`${cluster.notes.length}`))),
+  ),
+  snapshot: onRunning('is told to take a snapshot', (server, cluster) =>
+    cluster.note(
+      `S${server.id} ${server.compact() ? 'replaces its applied entries with a snapshot' : 'has nothing to compact'}.`,
+      '5.1',
+    ),
+  ),
+  transfer: onServer('is chosen as the next leader', ({ id }, cluster) => {
+    if (cluster.leader === undefined) cluster.note('There is no leader that could hand over.')
+    else cluster.drive(cluster.leader, (node) => node.transferLeader(id))
+  }),
+  add(cluster) {
+    if (cluster.servers.size >= serversMax) cluster.note(`The lab holds at most ${serversMax} servers.`)
+    else changeMembers(cluster, 'l', () => cluster.addServer())
+  },
+  promote: onServer('is proposed as a voter', ({ id }, cluster) => changeMembers(cluster, 'v', () => id)),
+  remove: onServer('is proposed for removal', ({ id }, cluster) => {
+    const remaining = cluster.leader?.view().conf.voters.filter((voter) => voter !== id)
+    if (remaining !== undefined && remaining.length < serversMin) cluster.note(`The lab keeps at least ${serversMin} voters.`)
+    else changeMembers(cluster, 'r', () => id)
+  }),
+  cut(cluster, a, b) {
+    cluster.network.cut(a, b)
+    cluster.note(`The line between S${a} and S${b} is cut.`)
+  },
+  block(cluster, from, to) {
+    cluster.network.block(from, to)
+    cluster.note(`Messages from S${from} to S${to} are now lost.`)
+  },
+  mend(cluster, a, b) {
+    cluster.network.mend(a, b)
+    cluster.note(`The line between S${a} and S${b} works again.`)
+  },
+  split(cluster, ...group) {
+    const others = [...cluster.servers.keys()].filter((id) => !group.includes(id))
+    for (const a of group) for (const b of others) cluster.network.cut(a, b)
+    cluster.note(`A partition separates ${namesOf(group)} from the others.`)
+  },
+  heal(cluster) {
+    cluster.network.heal()
+    cluster.note('All lines work again.')
+  },
+  drop: onFlight('dropped', (flight, cluster) => cluster.endFlight(flight, 'lost')),
+  delay: onFlight(`delayed by ${delayMs} ms`, (flight, { network, nowMs }) => network.delay(flight, nowMs)),
+  double: onFlight('doubled', ({ message }, { network, nowMs }) => network.send(message, nowMs)),
+  hold(cluster) {
+    cluster.areTimersHeld = true
+    cluster.note('Election timers are held: a server times out only when told to.')
+  },
+  release(cluster) {
+    cluster.areTimersHeld = false
+    for (const { node } of cluster.servers.values())
+      node.setRandomizedElectionTimeout(electionTick + below(cluster.random, electionTick))
+    cluster.note('Election timers run again.')
+  },
+}
+
+function onServer(words: string, act: (server: Server, cluster: LabCluster) => void): Handler {
+  return (cluster, id) => {
+    const server = cluster.servers.get(id)
+    cluster.note(server === undefined ? `There is no server S${id}.` : `S${id} ${words}.`)
+    if (server !== undefined) act(server, cluster)
+  }
+}
+
+function onRunning(words: string, act: (server: Server, cluster: LabCluster) => void): Handler {
+  return (cluster, id) => {
+    if (cluster.servers.get(id)?.power === 'up') onServer(words, act)(cluster, id)
+    else cluster.note(`S${id} is not running.`)
+  }
+}
+
+function onFlight(words: string, act: (flight: Flight, cluster: LabCluster) => void): Handler {
+  return (cluster, id) => {
+    const flight = cluster.network.flights.get(id)
+    cluster.note(`Message ${id} is ${flight === undefined ? 'not under way' : words}.`)
+    if (flight !== undefined) act(flight, cluster)
+  }
+}
+
+function changeMembers(cluster: LabCluster, type: 'l' | 'v' | 'r', member: () => number): void {
+  const { leader } = cluster
+  if (leader === undefined) cluster.note('A change of members needs a leader.', '4.1')
+  else if (leader.node.raft.pendingConfIndex > leader.node.raft.log.applied)
+    cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, '4.1')
+  else cluster.drive(leader, (node) => node.proposeConfChange({ changes: [{ type, nodeId: member() }] }))
+}

@@ -1,0 +1,129 @@
+import { SkeinBug } from '../../base/assert.js'
+import { type Random, seededRandom } from '../../base/random.js'
+import { isRaftError, type Message, type RawNode } from '../../raft/core/index.js'
+import { explain } from './explain.js'
+import { type Settings, stepMs } from './link.js'
+import { type Flight, Network } from './network.js'
+import { Safety } from './safety.js'
+import { Server, type ServerView } from './server.js'
+
+export interface Note {
+  readonly atMs: number
+  readonly text: string
+  /** The section of the thesis. Actions of the user have none. */
+  readonly section: string | undefined
+}
+
+/** Servers, network and clock of one run. The same settings and actions always give the same run. */
+export class LabCluster {
+  readonly servers = new Map<number, Server>()
+  readonly network = new Network()
+  readonly safety = new Safety()
+  readonly notes: Note[] = []
+  /** The times at which a message arrived or a note was made, ascending. Stepping stops at these times. */
+  readonly eventTimes = [0]
+  readonly random: Random
+  readonly #settings: Settings
+  nowMs = 0
+  proposals = 0
+  /** While true, a server campaigns only when it is told to. */
+  areTimersHeld = false
+  #lastId = 0
+
+  constructor(settings: Settings) {
+    this.#settings = settings
+    this.random = seededRandom(settings.seed)
+    while (this.servers.size < settings.servers) this.addServer()
+  }
+
+  /** The running leader with the highest term. */
+  get leader(): Server | undefined {
+    const leaders = [...this.servers.values()].filter(({ power, node }) => power === 'up' && node.raft.state === 'StateLeader')
+    return leaders.sort((a, b) => b.node.raft.term - a.node.raft.term)[0]
+  }
+
+  addServer(): number {
+    const id = ++this.#lastId
+    this.servers.set(id, new Server(id, this.#settings, this.random))
+    return id
+  }
+
+  step(): void {
+    this.nowMs += stepMs
+    for (const server of this.servers.values()) if (server.power === 'up') this.#stepServer(server)
+    for (const flight of this.network.flights.values()) if (flight.dueMs <= this.nowMs) this.#arrive(flight)
+  }
+
+  /** Gives a server's core one input. Then carries out, checks and explains what the core decided. */
+  drive(server: Server, input: (node: RawNode) => void, received?: Message): void {
+    if (server.power === 'crashed') return
+    const was = server.view()
+    try {
+      input(server.node)
+      const reply = server.node.raft.messagesAfterAppend[0]
+      for (const message of server.drain(this.nowMs)) this.network.send(message, this.nowMs)
+      const now = server.view()
+      this.safety.observe(was, now)
+      for (const [text, section] of explain({ was, now, received, reply })) this.note(text, section)
+      if (now.conf !== was.conf) this.#retireRemoved(now)
+    } catch (error) {
+      this.#handleRefusal(server, error)
+    }
+  }
+
+  /** Takes a message off the network. The sender of a snapshot must learn that the transfer has ended, or it would wait forever. */
+  endFlight({ id, message }: Flight, outcome: 'delivered' | 'lost'): void {
+    this.network.flights.delete(id)
+    if (message.type === 'MsgSnap') this.servers.get(message.from)?.node.reportSnapshot(message.to, outcome === 'delivered')
+  }
+
+  note(text: string, section?: string): void {
+    this.notes.push({ atMs: this.nowMs, text, section })
+    this.#markEvent()
+  }
+
+  #stepServer(server: Server): void {
+    for (const message of server.finishWrites(this.nowMs)) {
+      if (message.to === server.id) this.drive(server, (node) => node.step(message), message)
+      else this.network.send(message, this.nowMs)
+    }
+    for (const message of server.inbox.splice(0)) this.drive(server, (node) => node.step(message), message)
+    if (this.areTimersHeld) server.node.setRandomizedElectionTimeout(Infinity)
+    this.drive(server, (node) => node.tick())
+  }
+
+  #arrive(flight: Flight): void {
+    const { message } = flight
+    const server = this.servers.get(message.to)
+    this.#markEvent()
+    if (server === undefined || server.power === 'crashed' || this.network.isBlocked(message.from, message.to)) {
+      this.endFlight(flight, 'lost')
+      return
+    }
+    this.endFlight(flight, 'delivered')
+    if (server.power === 'paused') server.inbox.push(message)
+    else this.drive(server, (node) => node.step(message), message)
+  }
+
+  #retireRemoved({ applied }: ServerView): void {
+    for (const id of this.servers.keys()) {
+      if (!applied.some(({ text }) => text === `remove S${id}`)) continue
+      this.servers.delete(id)
+      this.note(`The removal of S${id} is committed, so S${id} is switched off.`, '4.1')
+    }
+  }
+
+  #handleRefusal(server: Server, error: unknown): void {
+    if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND')) this.note(`S${server.id} ignores a reply from a non-member.`, '4.1')
+    else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED')) this.note(`S${server.id} refuses the proposal (${error.reason}).`, '6.2')
+    else if (error instanceof SkeinBug || isRaftError(error, 'ERR_OTHER_HISTORY')) {
+      // An erased disk breaks Raft's assumptions. A real peer stops in the same way when it notices.
+      server.crash()
+      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, '3.8')
+    } else throw error
+  }
+
+  #markEvent(): void {
+    if (this.eventTimes.at(-1) !== this.nowMs) this.eventTimes.push(this.nowMs)
+  }
+}

@@ -1,0 +1,106 @@
+export interface Lesson {
+  readonly title: string
+  readonly link: string
+  /** Playing pauses at this time, when the story is over. */
+  readonly endMs: number
+  readonly story: string
+  readonly question: string
+  readonly answer: string
+}
+
+/** Tests check each story against its run, and docs/lessons.md against this list. */
+export const lessons: readonly Lesson[] = [
+  {
+    title: 'Why a majority',
+    link: '#seed=1&servers=5&script=0:timeout:1,400:crash:4,400:crash:5,450:propose:1,800:crash:3,850:propose:1,1500:restart:3&at=350&lesson=1',
+    endMs: 2100,
+    story: 'Two of five servers crash, and x=1 still commits. A third crashes, and x=2 has to wait until that server returns.',
+    question: 'S1 and S2 both have x=2 on disk. Why is that not enough?',
+    answer:
+      'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§3.5, §3.6).',
+  },
+  {
+    title: 'Why timeouts are random',
+    link: '#seed=1&servers=4&script=100:timeout:1,100:timeout:2,110:delay:3,110:delay:5&at=50&lesson=2',
+    endMs: 1300,
+    story: 'S1 and S2 time out together and get two votes each. Term 1 ends without a leader. Watch which timer runs out next.',
+    question: 'What would happen if every server used the same timeout?',
+    answer:
+      'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§3.4).',
+  },
+  {
+    title: 'Why terms',
+    link: '#seed=1&servers=5&script=0:timeout:1,400:split:1:2,450:propose:1,600:timeout:3,900:propose:3,1300:heal&at=350&lesson=3',
+    endMs: 2000,
+    story:
+      'A partition leaves S1 with a minority. The others elect S3, and both leaders accept a write. Then the partition heals.',
+    question: 'Two servers lead at once. Why does Election Safety hold, and what happens to x=1?',
+    answer:
+      'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§3.3, §3.5).',
+  },
+  {
+    title: 'Why a stale log cannot win',
+    link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,800:crash:1,800:restart:3,900:timeout:3,1200:timeout:2&at=350&lesson=4',
+    endMs: 1900,
+    story: 'S3 is down while x=1 commits. Then the leader crashes, and S3 is the first to ask for votes.',
+    question: 'S3 has the highest term. Why does S2 refuse to vote for it?',
+    answer:
+      'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§3.6.1).',
+  },
+  {
+    title: 'Why votes and entries go to disk',
+    link: '#seed=1&servers=3&script=0:hold,0:split:3,0:timeout:1,300:propose:1,600:split:1,600:wipe:2,600:mend:2:3,700:timeout:3,1000:propose:3&at=250&lesson=5',
+    endMs: 1400,
+    story: 'S2 elects S1 and stores x=1. Then S2 loses its disk, and S3 asks for its vote. Watch the lamps.',
+    question: 'Which promises did S2 break? How should a server return after losing its disk?',
+    answer:
+      'S2 voted twice in term 1 and forgot an entry that it had acknowledged. A server that lost its disk must join as a new member with a new id (§3.8).',
+  },
+  {
+    title: 'Why a read needs a majority',
+    link: '#seed=1&servers=3&script=0:timeout:1,400:split:1,500:timeout:2,750:propose:2,1000:read:1,1000:read:2&at=350&lesson=6',
+    endMs: 1500,
+    story:
+      'S1 is cut off and still believes that it leads. S2 takes over and commits x=1. A client then reads from each of them.',
+    question: 'A read changes nothing. Why does S1 not answer from its own state?',
+    answer:
+      'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§6.4).',
+  },
+  {
+    title: 'Why pre-vote',
+    link: '#seed=1&servers=3&script=0:timeout:1,500:split:3,2200:heal&prevote=1&at=450&lesson=7',
+    endMs: 2700,
+    story: 'S3 is cut off and keeps timing out, but its term stays at 1. When S3 returns, S1 is still the leader.',
+    question: 'Switch pre-vote off and play the lesson again. What changes?',
+    answer:
+      'S3 raises its term at every timeout, and on its return that term deposes a healthy leader. With pre-vote, a server raises its term only after a majority has offered to vote for it (§9.6).',
+  },
+  {
+    title: 'Why snapshots are sent',
+    link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,500:propose:1,550:propose:1,900:snapshot:1,1000:restart:3&at=350&lesson=8',
+    endMs: 1700,
+    story: 'S3 misses three writes. The leader compacts its log before S3 returns.',
+    question: 'Why does a snapshot record the index and term of its last entry?',
+    answer:
+      'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§5.1).',
+  },
+  {
+    title: 'Why members change one at a time',
+    link: '#seed=1&servers=3&script=0:timeout:1,400:add,420:add,1200:promote:4&at=350&lesson=9',
+    endMs: 1700,
+    story: 'S4 joins as a learner, catches up and becomes a voter. A second change is refused while the first is pending.',
+    question: 'What could go wrong if three voters became five in one step?',
+    answer:
+      'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (§4.1).',
+  },
+  {
+    title: "Why a leader may not commit an old term's entry",
+    link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&at=350&lesson=10',
+    endMs: 2900,
+    story:
+      'S1 writes x=1 in term 1, and S5 writes a different entry 2 in term 2. In term 3, S1 copies x=1 to a majority, but does not commit it. Then S5 returns.',
+    question: 'At 1.60 s, three of five servers hold x=1. Why would committing it be wrong?',
+    answer:
+      'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§3.6.2, figure 3.7).',
+  },
+]

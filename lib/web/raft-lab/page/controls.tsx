@@ -1,0 +1,164 @@
+import { lessons } from '../lessons.js'
+import { stepMs, type Verb } from '../link.js'
+import type { Props } from './player.js'
+import { Button, Choice, Switch, seconds } from './widgets.js'
+
+const lessonOptions = [
+  [0, 'Free play (or choose a lesson)'] as const,
+  ...lessons.map(({ title }, at) => [at + 1, `${at + 1}. ${title}`] as const),
+]
+const sizeOptions = [3, 4, 5, 6, 7, 8, 9].map((count) => [count, `${count} servers`] as const)
+const speedOptions = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 4].map((speed) => [speed, `${speed}× speed`] as const)
+
+export function Header({ player }: Props) {
+  const { lesson, servers, seed, preVote, checkQuorum } = player.timeline.link
+  return (
+    <header class="row">
+      <h1 class="grow">
+        <span class="muted">skein</span> Raft lab
+      </h1>
+      <Choice
+        label="Lesson"
+        value={lesson}
+        options={lessonOptions}
+        onChoose={(number) => player.open(lessons[number - 1]?.link ?? '#seed=1')}
+      />
+      <Choice label="Servers" value={servers} options={sizeOptions} onChoose={(servers) => player.configure({ servers })} />
+      <Switch isOn={preVote} onUse={() => player.configure({ preVote: !preVote })}>
+        Pre-vote
+      </Switch>
+      <Switch isOn={checkQuorum} onUse={() => player.configure({ checkQuorum: !checkQuorum })}>
+        Check quorum
+      </Switch>
+      <Button onUse={() => player.configure({ seed: (seed + 1) >>> 0 })}>New run</Button>
+      <Button onUse={() => player.copyLink()}>Copy link</Button>
+    </header>
+  )
+}
+
+export function TimeControls({ player }: Props) {
+  const { atMs, script } = player.timeline.link
+  return (
+    <section class="panel row time" aria-label="Time controls">
+      <Button kind="primary" onUse={() => player.toggle()}>
+        {player.isPlaying ? 'Pause' : 'Play'}
+      </Button>
+      <Button onUse={() => player.step('back')}>Step back</Button>
+      <Button onUse={() => player.step('forward')}>Step</Button>
+      <Button onUse={() => player.fork()}>Fork</Button>
+      <input
+        class="grow"
+        type="range"
+        aria-label="Time"
+        aria-valuetext={seconds(atMs)}
+        list="actions"
+        max={player.horizonMs}
+        step={stepMs}
+        value={atMs}
+        onInput={(event) => player.scrub(event.currentTarget.valueAsNumber)}
+        onChange={() => player.save()}
+      />
+      <datalist id="actions">
+        {[...new Set(script.map((action) => String(action.atMs)))].map((time) => (
+          <option key={time} value={time} />
+        ))}
+      </datalist>
+      <span role="timer">{seconds(atMs)}</span>
+      <Choice
+        label="Speed"
+        value={player.speed}
+        options={speedOptions}
+        onChoose={(speed) => {
+          player.speed = speed
+        }}
+      />
+      {player.notice !== '' && <p role="alert">{player.notice}</p>}
+    </section>
+  )
+}
+
+export function ClusterControls({ player }: Props) {
+  const { leader, areTimersHeld } = player.timeline.cluster
+  return (
+    <>
+      <h2>
+        <output>{leader === undefined ? 'No leader' : `S${leader.id} leads term ${leader.node.raft.term}`}</output>
+      </h2>
+      <div class="row">
+        <Button onUse={() => player.propose()}>Propose</Button>
+        <Button isOff={leader === undefined} onUse={() => player.crashLeader()}>
+          Crash leader
+        </Button>
+        <Button isOff={leader === undefined} onUse={() => player.act('add')}>
+          Add server
+        </Button>
+        <Button onUse={() => player.act('heal')}>Heal lines</Button>
+        <Switch isOn={areTimersHeld} onUse={() => player.act(areTimersHeld ? 'release' : 'hold')}>
+          Hold timers
+        </Switch>
+      </div>
+    </>
+  )
+}
+
+export function ServerControls({ player }: Props) {
+  const { servers, network } = player.timeline.cluster
+  const { id, power, diskSpeed } = player.server
+  const { role, term, commit, applied, conf } = player.server.view()
+  const ids = [...servers.keys()]
+  const [isDown, isVoter] = [power !== 'up', conf.voters.includes(id)]
+  const cannotCampaign = isDown || !isVoter || role === 'leader'
+  const action = (verb: Verb, label: string, isOff = false) => (
+    <Button isOff={isOff} onUse={() => player.act(verb, id)}>
+      {label}
+    </Button>
+  )
+  const line = (other: number) => {
+    const [isOut, isIn] = [!network.isBlocked(id, other), !network.isBlocked(other, id)]
+    const state = isOut && isIn ? 'open' : isOut ? 'out only' : isIn ? 'in only' : 'cut'
+    return (
+      <Button
+        key={other}
+        kind={state === 'open' ? '' : 'bad'}
+        onUse={() => player.act(isOut ? 'block' : isIn ? 'cut' : 'mend', id, other)}
+      >
+        S{other}: {state}
+      </Button>
+    )
+  }
+  return (
+    <section class="panel stack" aria-label="Selected server">
+      <div class="row">
+        <Choice
+          label="Server"
+          value={id}
+          options={ids.map((each) => [each, `Server S${each}`])}
+          onChoose={(each) => player.selectServer(each)}
+        />
+        <span class="muted">
+          {isDown ? power : role} · term {term} · committed {commit} · applied {applied.length}
+        </span>
+      </div>
+      <div class="row">
+        {power === 'crashed' ? action('restart', 'Restart') : action('crash', 'Crash')}
+        {power === 'paused' ? action('resume', 'Resume server') : action('pause', 'Pause server', isDown)}
+        {diskSpeed === 'slow' ? action('fast', 'Fast disk') : action('slow', 'Slow disk')}
+        {action('wipe', 'Erase disk')}
+        {action('split', 'Isolate')}
+        {action('timeout', 'Time out', cannotCampaign)}
+      </div>
+      <div class="row">
+        {action('propose', 'Write', isDown)}
+        {action('read', 'Read', isDown)}
+        {action('snapshot', 'Snapshot', isDown)}
+        {action('transfer', 'Transfer here', cannotCampaign)}
+        {action('promote', 'Promote', isVoter)}
+        {action('remove', 'Remove')}
+      </div>
+      <div class="row">
+        <span class="muted">Lines</span>
+        {ids.filter((other) => other !== id).map(line)}
+      </div>
+    </section>
+  )
+}

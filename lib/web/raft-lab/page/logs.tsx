@@ -1,0 +1,81 @@
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import type { Server } from '../server.js'
+import type { Props } from './player.js'
+import { termColour } from './widgets.js'
+
+const columnsMin = 8
+const columnsMax = 40
+
+export function Logs({ player }: Props) {
+  const { cluster } = player.timeline
+  const servers = [...cluster.servers.values()]
+  const last = Math.max(columnsMin, ...servers.map(({ node }) => node.lastIndex()))
+  const indexes = Array.from({ length: last }, (_, at) => at + 1).slice(-columnsMax)
+  const scroller = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => scroller.current?.scrollTo(last > columnsMin ? scroller.current.scrollWidth : 0, 0), [last])
+  return (
+    <section class="panel logs">
+      <h2>Logs</h2>
+      <div class="scroll" ref={scroller}>
+        <table>
+          <thead>
+            <tr>
+              <td />
+              {indexes.map((index) => (
+                <th key={index} scope="col">
+                  {index}
+                </th>
+              ))}
+              <th scope="col" title="The leader's matchIndex and nextIndex for this server">
+                match/next
+              </th>
+            </tr>
+          </thead>
+          <tbody>
+            {servers.map((server) => {
+              const progress = cluster.leader?.node.raft.tracker.get(server.id)
+              return (
+                <tr key={server.id} class={server.power}>
+                  <th scope="row">S{server.id}</th>
+                  {cellsOf(server, indexes)}
+                  <td class="muted">{progress && `${progress.match}/${progress.next}`}</td>
+                </tr>
+              )
+            })}
+          </tbody>
+        </table>
+      </div>
+      <p class="muted hint">Colour and small number: term. Filled, up to the line: committed. Dashed: not on disk yet.</p>
+    </section>
+  )
+}
+
+function cellsOf(server: Server, indexes: readonly number[]) {
+  const { log, commit } = server.view()
+  const compacted = server.node.raft.log.firstIndex() - 1
+  const firstUnwritten = log.length - server.node.raft.log.unstable.length + 1
+  return indexes
+    .filter((index) => index >= compacted)
+    .map((index) => {
+      const cell = log[index - 1]
+      if (cell === undefined)
+        return (
+          <td key={index}>
+            <div class="entry" />
+          </td>
+        )
+      const state =
+        index === compacted ? 'snapshot' : index >= firstUnwritten ? 'unwritten' : index <= commit ? 'committed' : 'stored'
+      return (
+        <td
+          key={index}
+          class={index === commit ? 'commit-line' : ''}
+          colSpan={state === 'snapshot' ? index - indexes[0]! + 1 : 1}
+        >
+          <div class={`entry ${state}`} style={termColour(cell.term)} title={`term ${cell.term}, ${state}`}>
+            {state === 'snapshot' ? state : cell.text} <sub>{cell.term}</sub>
+          </div>
+        </td>
+      )
+    })
+}

@@ -1,0 +1,97 @@
+import type { Message, MessageType } from '../../../raft/core/index.js'
+import type { Flight } from '../network.js'
+import { cellOf } from '../server.js'
+import type { Player, Props } from './player.js'
+import { Button, seconds } from './widgets.js'
+
+/** A server that resumes after a long pause answers hundreds of messages at once. */
+const flightsShown = 100
+
+type Kind = readonly [sign: string, name: string, content: (m: Message) => string]
+
+const lastEntry = (m: Message) => `The candidate's log ends at index ${m.index}, in term ${m.logTerm}.`
+const verdict = (m: Message) => (m.reject ? 'Refused.' : 'Granted.')
+const entries = (m: Message) => m.entries.map((entry) => cellOf(entry).text).join(', ') || 'no entry'
+
+const kinds: Partial<Record<MessageType, Kind>> = {
+  MsgVote: ['V', 'RequestVote', lastEntry],
+  MsgVoteResp: ['✓', 'Vote reply', verdict],
+  MsgPreVote: ['?', 'PreVote', lastEntry],
+  MsgPreVoteResp: ['✓', 'PreVote reply', verdict],
+  MsgApp: [
+    'A',
+    'AppendEntries',
+    (m) => `Carries ${entries(m)}, after entry ${m.index} of term ${m.logTerm}. Commit index ${m.commit}.`,
+  ],
+  MsgAppResp: [
+    '✓',
+    'Append reply',
+    (m) => (m.reject ? `Entry ${m.index} does not match; try ${m.rejectHint}.` : `The log matches up to entry ${m.index}.`),
+  ],
+  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}.`],
+  MsgHeartbeatResp: ['', 'Heartbeat reply', () => 'The sender still follows this leader.'],
+  MsgSnap: ['S', 'InstallSnapshot', (m) => `The state up to entry ${m.snapshot?.index} of term ${m.snapshot?.term}.`],
+  MsgTimeoutNow: ['T', 'TimeoutNow', () => 'The leader asks its successor to campaign at once.'],
+  MsgProp: ['W', 'Forwarded write', (m) => `Carries ${entries(m)}.`],
+  MsgReadIndex: ['R', 'Forwarded read', () => 'Asks the leader for an index that is safe to read at.'],
+  MsgReadIndexResp: ['✓', 'Read reply', (m) => `The read may be answered once entry ${m.index} is applied.`],
+}
+
+export function signOf(message: Message): string {
+  return message.reject ? '✕' : (kinds[message.type]?.[0] ?? '')
+}
+
+export function flightsOf(player: Player): Flight[] {
+  return [...player.timeline.cluster.network.flights.values()].slice(0, flightsShown)
+}
+
+export function Messages({ player }: Props) {
+  return (
+    <section class="panel messages">
+      <h2>Messages under way</h2>
+      <div class="row">
+        {player.isPlaying ? (
+          <span class="muted">Pause to list them.</span>
+        ) : (
+          flightsOf(player).map(({ id, message }) => (
+            <Button
+              key={id}
+              onUse={() => {
+                player.openMessage(id)
+                document.querySelector<HTMLElement>('.opened button')?.focus()
+              }}
+            >
+              {titleOf(message)}
+            </Button>
+          ))
+        )}
+      </div>
+    </section>
+  )
+}
+
+export function OpenedMessage({ player }: Props) {
+  const flight = player.timeline.cluster.network.flights.get(player.messageId ?? 0)
+  if (flight === undefined) return null
+  const { id, message, dueMs } = flight
+  return (
+    <section class="panel stack opened" aria-label="Opened message">
+      <strong>
+        Message {id}: {titleOf(message)}
+        {message.term > 0 && `, term ${message.term}`}
+      </strong>
+      <p>
+        {kinds[message.type]?.[2](message)} Due at {seconds(dueMs)}.
+      </p>
+      <div class="row">
+        <Button onUse={() => player.act('drop', id)}>Drop</Button>
+        <Button onUse={() => player.act('delay', id)}>Delay</Button>
+        <Button onUse={() => player.act('double', id)}>Double</Button>
+      </div>
+    </section>
+  )
+}
+
+function titleOf({ type, from, to }: Message): string {
+  return `${kinds[type]?.[1] ?? type} S${from} → S${to}`
+}

@@ -1,0 +1,174 @@
+import { useRef, useState } from 'preact/hooks'
+import { type Flight, progressOf } from '../network.js'
+import type { Server } from '../server.js'
+import { along, crosses, distance, onCircle, type Point, pathThrough } from './geometry.js'
+import { flightsOf, signOf } from './messages.js'
+import type { Player, Props } from './player.js'
+import { termColour } from './widgets.js'
+
+const ringRadius = 165
+const serverRadius = 36
+/** A shorter drag counts as a click. */
+const dragMin = 10
+const hexagon = `${pathThrough(...[0, 1, 2, 3, 4, 5].map((corner) => onCircle(corner / 6, serverRadius)))}Z`
+
+interface Place extends Point {
+  readonly id: number
+  readonly server: Server
+}
+
+/** The picture of the cluster. Everything that a pointer can do here also has a button elsewhere. */
+export function Ring({ player }: Props) {
+  const servers = [...player.timeline.cluster.servers.values()]
+  const places = servers.map((server, at) => ({ id: server.id, server, ...onCircle(at / servers.length, ringRadius) }))
+  const dragStart = useRef<Point | undefined>(undefined)
+  const [stroke, setStroke] = useState<string>()
+  const endDrag = () => {
+    dragStart.current = undefined
+    setStroke(undefined)
+  }
+  return (
+    <svg
+      viewBox="-290 -226 580 452"
+      role="img"
+      aria-label={servers.map((server) => `S${server.id}: ${stateOf(server)}`).join(', ')}
+      onPointerDown={(event) => {
+        if (event.button !== 0) return
+        event.currentTarget.setPointerCapture(event.pointerId)
+        dragStart.current = pointOf(event)
+      }}
+      onPointerMove={(event) => setStroke(dragStart.current && pathThrough(dragStart.current, pointOf(event)))}
+      onPointerUp={(event) => {
+        if (dragStart.current) applyDrag(player, places, dragStart.current, pointOf(event))
+        endDrag()
+      }}
+      onPointerCancel={endDrag}
+    >
+      {pairsOf(places).map(([a, b]) => (
+        <Line key={`${a.id}-${b.id}`} player={player} a={a} b={b} />
+      ))}
+      {places.map((place) => (
+        <ServerMark key={place.id} player={player} place={place} />
+      ))}
+      {flightsOf(player).map((flight) => (
+        <Disc key={flight.id} player={player} flight={flight} places={places} />
+      ))}
+      {stroke && <path class="stroke" d={stroke} />}
+    </svg>
+  )
+}
+
+/** A line that is cut one way has an arrow in the direction that still works. */
+function Line({ player, a, b }: Props & { a: Place; b: Place }) {
+  const { network } = player.timeline.cluster
+  const [isOut, isIn] = [!network.isBlocked(a.id, b.id), !network.isBlocked(b.id, a.id)]
+  if (isOut === isIn) return <path class={isOut ? 'line' : 'line cut'} d={pathThrough(a, b)} />
+  const [from, to] = isOut ? [a, b] : [b, a]
+  const middle = distance(a, b) / 2
+  const arrow = pathThrough(along(from, to, middle - 9, 6), along(from, to, middle), along(from, to, middle - 9, -6))
+  return <path class="line one-way" d={pathThrough(a, b) + arrow} />
+}
+
+function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Place }) {
+  const { role, term, vote, conf } = server.view()
+  const { electionElapsed, randomizedElectionTimeout, promotable, tracker } = server.node.raft
+  const hasTimer = promotable && role !== 'leader' && server.power !== 'crashed' && !player.timeline.cluster.areTimersHeld
+  const remaining = Math.max(0, 1 - electionElapsed / randomizedElectionTimeout)
+  const details = [
+    vote !== 0 && `voted S${vote}`,
+    server.diskSpeed === 'slow' && (server.writes.length > 0 ? 'writing…' : 'slow disk'),
+    server.inbox.length > 0 && `${server.inbox.length} queued`,
+  ].filter(Boolean)
+  const side = x < -1 ? -1 : 1
+  const labelY = Math.abs(y) > ringRadius * 0.9 ? Math.sign(y) * 26 - 6 : -6
+  return (
+    <g class={`server ${role} ${server.power}`} transform={`translate(${x} ${y})`} style={termColour(term)}>
+      <circle class={server === player.server ? 'halo selected' : 'halo'} r={serverRadius + 5} />
+      {hasTimer && (
+        <circle class="timer" r={serverRadius - 1} pathLength={1} stroke-dasharray={`${remaining} 1`} transform="rotate(-90)" />
+      )}
+      {role === 'leader' ? <path class="body" d={hexagon} /> : <circle class="body" r={serverRadius - 7} />}
+      <text class="name" y={-1}>
+        S{id}
+      </text>
+      <text class="term" y={13}>
+        term {term}
+      </text>
+      {role.endsWith('candidate') &&
+        conf.voters.map((voter, at) => (
+          <circle
+            key={voter}
+            class="ballot"
+            data-vote={tracker.voteOf(voter)}
+            r={4}
+            cx={(at - (conf.voters.length - 1) / 2) * 11}
+            cy={47}
+          />
+        ))}
+      <g transform={`translate(${side * 45} ${labelY})`} text-anchor={side < 0 ? 'end' : 'start'}>
+        <text class="role">{stateOf(server)}</text>
+        {details.map((detail, at) => (
+          <text key={detail} class="detail" y={14 + at * 12}>
+            {detail}
+          </text>
+        ))}
+      </g>
+    </g>
+  )
+}
+
+function Disc({ player, flight, places }: Props & { flight: Flight; places: readonly Place[] }) {
+  const { id, message } = flight
+  const [from, to] = [message.from, message.to].map((end) => places.find((place) => place.id === end))
+  if (from === undefined || to === undefined) return null
+  const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
+  const { x, y } = along(from, to, serverRadius + progress * (distance(from, to) - 2 * serverRadius), 6)
+  const sign = signOf(message)
+  const radius = sign === '' ? 5 : 9
+  const tip = (ahead: number, aside: number) =>
+    along({ x: 0, y: 0 }, { x: to.x - from.x, y: to.y - from.y }, radius + ahead, aside)
+  const isDoomed = player.timeline.cluster.network.isBlocked(from.id, to.id)
+  return (
+    <g
+      class={message.type.endsWith('Resp') ? 'disc reply' : 'disc'}
+      transform={`translate(${x} ${y})`}
+      style={termColour(message.term)}
+      opacity={isDoomed ? 0.7 * (1 - progress) : 1}
+      onPointerDown={(event) => {
+        event.stopPropagation()
+        player.openMessage(id)
+      }}
+    >
+      <circle class={id === player.messageId ? 'target selected' : 'target'} r={15} />
+      <path d={pathThrough(tip(0, 4), tip(6, 0), tip(0, -4))} />
+      <circle r={radius} />
+      <text y={4}>{sign}</text>
+    </g>
+  )
+}
+
+function applyDrag(player: Player, places: readonly Place[], start: Point, end: Point): void {
+  const { network } = player.timeline.cluster
+  const [from, to] = [start, end].map((point) => places.find((place) => distance(place, point) <= serverRadius)?.id)
+  if (from !== undefined && to !== undefined && from !== to) player.act(network.isBlocked(from, to) ? 'mend' : 'block', from, to)
+  else if (from !== undefined) player.selectServer(from)
+  else if (distance(start, end) >= dragMin) {
+    const crossed = pairsOf(places).filter(([a, b]) => crosses(a, b, start, end))
+    const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
+    for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
+  }
+}
+
+function pairsOf(places: readonly Place[]): (readonly [Place, Place])[] {
+  return places.flatMap((a, at) => places.slice(at + 1).map((b) => [a, b] as const))
+}
+
+function stateOf(server: Server): string {
+  return server.power === 'up' ? server.view().role : server.power
+}
+
+function pointOf(event: PointerEvent): Point {
+  return new DOMPoint(event.clientX, event.clientY).matrixTransform(
+    (event.currentTarget as SVGSVGElement).getScreenCTM()!.inverse(),
+  )
+}

@@ -1,0 +1,64 @@
+import { type Cell, commonLength, type ServerView } from './server.js'
+
+/** The guarantees of the thesis's figure 3.2. */
+export const properties = {
+  'Election Safety': 'A term has at most one leader.',
+  'Leader Append-Only': 'A leader only adds to its log.',
+  'Log Matching': 'Same index and term: same log up to there.',
+  'Leader Completeness': 'Later leaders hold all committed entries.',
+  'State Machine Safety': 'All apply the same entry at an index.',
+}
+
+export type Property = keyof typeof properties
+
+/** Checks the five properties against the whole history of a run. */
+export class Safety {
+  /** The first violation of each property. */
+  readonly broken = new Map<Property, string>()
+  readonly #leaderOfTerm = new Map<number, number>()
+  /** For each index and term: the command and the preceding term. If these always agree, so do whole prefixes, by induction. */
+  readonly #entries = new Map<string, string>()
+  readonly #committed: Cell[] = []
+  readonly #committedInTerm: number[] = []
+  #applied: readonly Cell[] = []
+
+  observe(was: ServerView, now: ServerView): void {
+    if (now.role === 'leader') this.#checkLeader(was, now)
+    if (now.log !== was.log) this.#checkMatching(now, commonLength(was.log, now.log))
+    if (now.applied !== was.applied) this.#checkApplied(now)
+    for (const cell of now.log.slice(this.#committed.length, now.commit)) {
+      this.#committed.push(cell)
+      this.#committedInTerm.push(now.term)
+    }
+  }
+
+  #checkLeader(was: ServerView, { id, term, log }: ServerView): void {
+    const first = this.#leaderOfTerm.get(term) ?? id
+    this.#leaderOfTerm.set(term, first)
+    if (first !== id) this.#break('Election Safety', `S${first} and S${id} both won term ${term}.`)
+    const kept = commonLength(was.log, log)
+    if (was.role === 'leader' && kept < was.log.length) this.#break('Leader Append-Only', `S${id} removed its entry ${kept + 1}.`)
+    const held = commonLength(this.#committed, log)
+    if (term > (this.#committedInTerm[held] ?? Infinity))
+      this.#break('Leader Completeness', `S${id} leads without committed entry ${held + 1}.`)
+  }
+
+  #checkMatching({ log }: ServerView, from: number): void {
+    for (let at = from; at < log.length; at++) {
+      const name = `entry ${at + 1} of term ${log[at]!.term}`
+      const content = `${log[at]!.text} after ${log[at - 1]?.term}`
+      if ((this.#entries.get(name) ?? content) !== content) this.#break('Log Matching', `Two different logs have ${name}.`)
+      this.#entries.set(name, content)
+    }
+  }
+
+  #checkApplied({ id, applied }: ServerView): void {
+    const same = commonLength(this.#applied, applied)
+    if (same === this.#applied.length) this.#applied = applied
+    else if (same < applied.length) this.#break('State Machine Safety', `S${id} applied a different entry ${same + 1}.`)
+  }
+
+  #break(property: Property, how: string): void {
+    if (!this.broken.has(property)) this.broken.set(property, how)
+  }
+}

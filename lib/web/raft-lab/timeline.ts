@@ -1,0 +1,72 @@
+import { perform } from './actions.js'
+import { LabCluster } from './cluster.js'
+import { type Action, actionsMax, type Link, runMaxMs, stepMs, type Verb } from './link.js'
+
+/** A step ends after this time even if nothing happened, as when all servers are down. */
+const quietMaxMs = 1000
+
+/** Plays a script. The core cannot undo, so going back replays the run from its start. */
+export class Timeline {
+  cluster: LabCluster
+  readonly #start: Link
+  #script: readonly Action[]
+  #performed = 0
+
+  constructor(link: Link) {
+    this.#start = link
+    this.#script = link.script
+    this.cluster = new LabCluster(link)
+    this.seek(link.atMs)
+  }
+
+  /** The link to this moment of this run. */
+  get link(): Link {
+    return { ...this.#start, script: this.#script, atMs: this.cluster.nowMs }
+  }
+
+  /** The actions of the script that lie in the future. */
+  get upcoming(): readonly Action[] {
+    return this.#script.slice(this.#performed)
+  }
+
+  seek(toMs: number): void {
+    if (toMs < this.cluster.nowMs) {
+      this.cluster = new LabCluster(this.#start)
+      this.#performed = 0
+    }
+    this.#performDue()
+    while (this.cluster.nowMs + stepMs <= Math.min(toMs, runMaxMs)) {
+      this.cluster.step()
+      this.#performDue()
+    }
+  }
+
+  stepForward(): void {
+    const { eventTimes, nowMs } = this.cluster
+    const count = eventTimes.length
+    for (let byMs = stepMs; byMs <= quietMaxMs && eventTimes.length === count; byMs += stepMs) this.seek(nowMs + byMs)
+  }
+
+  stepBack(): void {
+    this.seek(this.cluster.eventTimes.findLast((atMs) => atMs < this.cluster.nowMs) ?? 0)
+  }
+
+  /** Discards the upcoming actions. */
+  fork(): void {
+    this.#script = this.#script.slice(0, this.#performed)
+  }
+
+  /** Forks, then performs and records an action. Returns false if the script is full. */
+  act(verb: Verb, ...args: number[]): boolean {
+    if (this.#performed >= actionsMax) return false
+    this.fork()
+    this.#script = [...this.#script, { atMs: this.cluster.nowMs, verb, args }]
+    this.#performDue()
+    return true
+  }
+
+  #performDue(): void {
+    while ((this.#script[this.#performed]?.atMs ?? Infinity) <= this.cluster.nowMs)
+      perform(this.cluster, this.#script[this.#performed++]!)
+  }
+}

@@ -1,0 +1,26 @@
+// Makes the pictures that the README shows, in screenshots/. Needs a build and Chromium.
+// Usage: node scripts/screenshots.mjs [SCENE...]
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { lessons } from '../dist/lib/web/raft-lab/lessons.js'
+import { launchBrowser, openPage } from '../dist/test/support/browser.js'
+
+const root = dirname(import.meta.dirname)
+const look = { colorScheme: 'dark', viewport: { width: 1280, height: 860 } }
+
+/** Each scene sets up a page and saves its picture at `path`. */
+const scenes = {
+  async lab(browser, path) {
+    const twoLeaders = lessons[2].link.replace(/&at=\d+/, '&at=1050')
+    const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, look)
+    await page.screenshot({ path })
+  },
+}
+
+const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(scenes)
+const browser = await launchBrowser()
+try {
+  for (const name of names) await scenes[name](browser, join(root, 'screenshots', `${name}.png`))
+} finally {
+  await browser.close()
+}
