@@ -85,8 +85,11 @@ const handlers: Record<Verb, Handler> = {
   },
   release(cluster) {
     cluster.areTimersHeld = false
-    for (const { node } of cluster.servers.values())
+    for (const { node } of cluster.servers.values()) {
+      if (node.raft.state === 'StateLeader') continue
+      node.raft.electionElapsed = 0
       node.setRandomizedElectionTimeout(electionTick + below(cluster.random, electionTick))
+    }
     cluster.note('Election timers run again.')
   },
 }

@@ -18,17 +18,15 @@ function Lab({ player }: Props) {
         <section class="panel stage" aria-label="Cluster">
           <ClusterControls player={player} />
           <div id="ring" />
-          <p class="muted hint">
-            Click a server or a message. Drag across lines to cut them, or from one server to another to cut one way.
-          </p>
+          <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
+          <ServerControls player={player} />
           <Logs player={player} />
           <OpenedMessage player={player} />
           <Notes player={player} />
         </div>
         <Lamps player={player} />
-        <ServerControls player={player} />
         <Messages player={player} />
       </main>
       <footer class="muted">

@@ -1,0 +1,147 @@
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { runInNewContext } from 'node:vm'
+import { gzipSync } from 'node:zlib'
+import { build } from 'esbuild'
+import type { Page } from 'playwright-core'
+import t from 'tap'
+import { lessons } from '../../lib/web/raft-lab/lessons.js'
+import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
+
+t.setTimeout(240_000)
+const published = fileURLToPath(new URL('../../npm/', import.meta.url))
+const command = [join(published, 'cli.js'), 'lab']
+const skeinLab = (...args: string[]) => promisify(execFile)(process.execPath, [...command, ...args])
+const elected = '#script=0:timeout:1&at=500'
+
+/** Reaches a button with the Tab key alone, and presses it. */
+async function pressButton(page: Page, label: string): Promise<void> {
+  for (let tabs = 0; tabs < 100; tabs++) {
+    if ((await page.evaluate('document.activeElement.textContent')) === label) return page.keyboard.press('Enter')
+    await page.keyboard.press('Tab')
+  }
+  throw new Error(`Tab does not reach "${label}"`)
+}
+
+t.test('skein/raft/core bundles for a browser and runs without the globals of Node', async (t) => {
+  const contents = `
+    import { RawNode, MemoryStorage, encodeConfChange, decodeConfChange } from 'skein/raft/core'
+    const node = new RawNode({ id: 1, electionTick: 10, heartbeatTick: 1, storage: new MemoryStorage() })
+    node.applyConfChange(decodeConfChange(encodeConfChange({ changes: [{ type: 'v', nodeId: 1 }] })))
+    node.campaign()
+    node.ready()
+    node.advance()
+    globalThis.state = node.status().raftState`
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: published },
+    bundle: true,
+    platform: 'browser',
+    write: false,
+    tsconfigRaw: {},
+  })
+  t.equal(runInNewContext(`${outputFiles[0]!.text}; state`, { TextEncoder, TextDecoder }), 'StateLeader')
+})
+
+t.test('all pages together are at most 150 KB compressed', async (t) => {
+  const pages = readdirSync(published).filter((name) => name.endsWith('.html'))
+  t.ok(pages.includes('raft-lab.html'))
+  t.ok(pages.reduce((bytes, name) => bytes + gzipSync(readFileSync(join(published, name))).length, 0) <= 150_000)
+})
+
+t.test('skein lab serves only its page, refuses a taken port, and stops at Ctrl-C', { timeout: 60_000 }, async (t) => {
+  const child = spawn(process.execPath, [...command, '--listen', '127.0.0.1:0'])
+  t.teardown(() => child.kill())
+  const url = new URL(String(await once(child.stdout, 'data')))
+  t.match(await (await fetch(url)).text(), '<title>Raft lab')
+  t.equal((await fetch(new URL('cli.js', url))).status, 404)
+  await t.rejects(skeinLab('--listen', url.host), { code: 2, stderr: /listen: cannot use/ })
+  child.kill('SIGINT')
+  t.same(await once(child, 'exit'), [0, null])
+})
+
+t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'skein-lab-'))
+  t.teardown(() => rmSync(dir, { recursive: true }))
+  const url = (await skeinLab('--out', join(dir, 'lab.html'))).stdout.trim()
+  const browser = await launchBrowser()
+  t.teardown(() => browser.close())
+  const { page, problems } = await openPage(browser, url)
+  const visit = async (fragment: string) => {
+    await page.goto('about:blank')
+    await page.goto(url + fragment)
+  }
+
+  await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', async (t) => {
+    await visit(elected)
+    await page.keyboard.press('k')
+    t.equal(await page.textContent('output'), 'No leader')
+    await page.getByLabel('Speed').selectOption('1')
+    await page.keyboard.press('Space')
+    const note = await page.locator('.notes li', { hasText: /S[2-5] leads/ }).textContent()
+    t.ok(Number.parseFloat(note!) <= 5.5)
+    await page.keyboard.press('Space')
+    const text = await page.textContent('body')
+    await page.reload()
+    t.equal(await page.textContent('body'), text)
+  })
+
+  await t.test('works by keyboard', async (t) => {
+    await visit('#servers=3&script=0:timeout:1')
+    for (const label of ['Step', 'Slow disk', 'S3: open', 'RequestVote S1 → S3', 'Delay', 'Double'])
+      await pressButton(page, label)
+    t.match(await page.evaluate('location.hash'), /slow:1,\d+:block:1:3,\d+:delay:2,\d+:double:2/)
+    await page.keyboard.press('ArrowLeft')
+    await page.keyboard.press('f')
+    t.notMatch(await page.evaluate('location.hash'), 'slow')
+    await page.goBack()
+    t.match(await page.evaluate('location.hash'), 'slow', 'Back undoes the fork')
+  })
+
+  await t.test('cuts lines by dragging, and opens a message by a click', async (t) => {
+    await visit('#servers=3&script=0:timeout:1&at=30')
+    const [top, right] = await Promise.all([0, 1].map((at) => page.locator('.name').nth(at).boundingBox()))
+    const drag = async (x: number, y: number, toX: number, toY: number) => {
+      await page.mouse.move(x, y)
+      await page.mouse.down()
+      await page.mouse.move(toX, toY)
+      await page.mouse.up()
+    }
+    await drag(top!.x, top!.y, right!.x, right!.y)
+    await drag(top!.x, right!.y - 30, top!.x, right!.y + 50)
+    await page.locator('.disc').first().click()
+    await page.getByRole('button', { name: 'Drop' }).click()
+    t.match(await page.evaluate('location.hash'), '30:block:1:2,30:cut:2:3,30:drop:1')
+  })
+
+  await t.test('plays a lesson to its end', async (t) => {
+    await page.getByLabel('Lesson').selectOption('5')
+    await page.getByLabel('Speed').selectOption('4')
+    await page.getByRole('button', { name: 'Play' }).click()
+    await page.waitForURL(new RegExp(`at=${lessons[4]!.endMs}`))
+    t.equal(await page.getByRole('img', { name: 'broken' }).count(), 3)
+  })
+
+  await t.test('shows a bad link as text', async (t) => {
+    await visit('#script=<img src=x>')
+    t.match(await page.getByRole('alert').textContent(), '<img src=x>')
+  })
+
+  await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', async (t) => {
+    await page.setViewportSize({ width: 320, height: 640 })
+    await visit(`${elected}&servers=9&lesson=10`)
+    t.equal(await page.evaluate('document.documentElement.scrollWidth'), 320)
+    const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor')
+    const light = await background()
+    await page.emulateMedia({ colorScheme: 'dark', reducedMotion: 'reduce' })
+    t.not(await background(), light)
+    await visit('')
+    t.equal(await page.textContent('.primary'), 'Play')
+  })
+
+  t.same(problems, [], 'no error in the console and no request to another place')
+})
