@@ -34,7 +34,7 @@ export interface AvailabilityBudget {
 
 const dayMs = 86_400_000
 
-/** The schemas of `update`, `rollback` and `availability` in a service spec. */
+/** The schemas of `update`, `rollback` and `availability` in a service spec. @internal */
 export function rolloutSchemas(replicasMax: number) {
   const policy = (actions: readonly string[]) =>
     object({
