@@ -15,6 +15,7 @@ export async function continuity(settings: Settings): Promise<readonly Row[]> {
     const change = async (begun: Promise<unknown>): Promise<void> => {
       await begun
       await converged(manager, 'web')
+      process.stderr.write(`continuity: ${load.sent.length} of ${settings.requests} requests\n`)
     }
     const beganMs = performance.now()
     await change(manager.nodes.drain(second.id, { wait: true }))

@@ -52,7 +52,8 @@ export class LocalTasks {
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
     const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
     if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
-    const stream = ref.protocol === 'udp' ? connectUdp(at) : connect({ ...at, allowHalfOpen: true, noDelay: true })
+    const stream =
+      ref.protocol === 'udp' ? connectUdp(at) : connect({ host: at.host, port: at.port, allowHalfOpen: true, noDelay: true })
     task.open.add(stream.on('error', ignore))
     return stream
   }
