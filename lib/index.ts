@@ -108,6 +108,7 @@ export {
   type Metrics,
   type Peer,
   type PeerEvents,
+  type Dashboard,
   type PeerOptions,
   type RestoredCluster,
   type RestoreOptions,

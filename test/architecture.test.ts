@@ -55,7 +55,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'orchestrator',
     'dispatcher',
   ],
-  web: ['base', 'raft/core'],
+  web: ['base', 'model', 'api', 'raft/core'],
   compose: ['base', 'model'],
 }
 /** Folders at the top: they wire everything below and nothing below may know them. */

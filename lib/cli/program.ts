@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { actIn, addSharedOptions, ownFlagsFirst } from './command.js'
 import { addBackupCommands } from './commands/backup.js'
 import { addClusterCommands } from './commands/cluster.js'
+import { addDashboardCommand } from './commands/dashboard.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
@@ -50,6 +51,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addStackCommands(program, act)
   addTaskCommands(program, act)
   addEventsCommand(program, act)
+  addDashboardCommand(program, act)
   addKvCommands(program, act)
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)

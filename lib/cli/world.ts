@@ -20,6 +20,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'nodes'> {
   readonly name: string
   readonly role: 'manager' | 'worker'
   readonly address: string
+  readonly monitoring?: { readonly address: string } | undefined
   /** Never rejects: undefined after stop(), the error if the peer failed by itself. */
   readonly ended: Promise<unknown>
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>

@@ -64,6 +64,10 @@ export interface PeerOptions {
   readonly keepTasks?: boolean
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
   readonly logger?: Logger
+  /** Serves the dashboard; `peer.dashboard.link()` is the way in. `listen` is host:port, by default a free port on loopback. */
+  readonly dashboard?: { readonly listen?: string }
+  /** Serves /metrics, /livez and /readyz on host:port, without authentication. */
+  readonly monitoring?: { readonly listen: string }
   /** Stops the peer when aborted. */
   readonly signal?: AbortSignal
   /**
@@ -93,6 +97,8 @@ export interface ResolvedPeerOptions {
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
   readonly keepTasks: boolean
+  readonly dashboard: PeerOptions['dashboard']
+  readonly monitoring: PeerOptions['monitoring']
   readonly logger: Logger
   readonly signal: AbortSignal | undefined
   readonly tickMs: number
@@ -133,6 +139,8 @@ const schema = v.strictObject({
   keepTasks: v.optional(v.boolean()),
   drivers: v.optional(v.array(v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'))),
   logger: v.optional(v.custom<Logger>(isLogger, 'expected debug, info, warn and error functions')),
+  dashboard: v.optional(v.strictObject({ listen: v.optional(address) })),
+  monitoring: v.optional(v.strictObject({ listen: address })),
   signal: v.optional(v.instance(AbortSignal)),
   timing: v.optional(timing),
   publishAddress: v.optional(v.pipe(v.string(), v.ip('expected an IP address'))),
@@ -192,6 +200,8 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     drivers,
     keepTasks: options.keepTasks === true && dir !== undefined,
     logger: options.logger === undefined ? stderrLogger() : guarded(options.logger),
+    dashboard: options.dashboard,
+    monitoring: options.monitoring,
     signal: options.signal,
     tickMs: options.timing?.tickMs ?? 100,
     electionTicks: options.timing?.electionTicks ?? 10,
@@ -199,6 +209,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
 }
 
 function unknownOption(path: string): string {
+  if (/^(dashboard|monitoring)(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
   const isTiming = path.startsWith('timing.')
   const known = Object.keys(isTiming ? timing.entries : schema.entries)
   const near = nearest(isTiming ? path.slice('timing.'.length) : path, known)

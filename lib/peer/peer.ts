@@ -67,6 +67,7 @@ import { handOverEarly } from './stopping/hand-over-early.js'
 import { refuseStop, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
+import { WebServers } from './web-servers.js'
 
 /**
  * Starts a peer: it restarts from `dir`, joins through `join`, or founds a cluster. Resolves when the peer is usable: a leader is
@@ -138,6 +139,7 @@ class RunningPeer implements Peer {
   #membership: PeerMembership | undefined
   #keepsContainers: boolean | undefined
   #stopped: Promise<void> | undefined
+  readonly #web: WebServers
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
   #usableSinceMs: number | undefined
@@ -174,6 +176,8 @@ class RunningPeer implements Peer {
       inNameOf(() => this.id, caller),
       this.#clock,
     ).nodes
+    const isStopping = (): boolean => this.#stopped !== undefined
+    this.#web = new WebServers({ peer: this, options, clock, manager: () => this.#manager, isStopping })
     this.#parts = new Parts(this.#listParts(), options.logger)
   }
 
@@ -181,6 +185,8 @@ class RunningPeer implements Peer {
   #listParts(): readonly Part[] {
     return [
       { name: 'storage', start: () => this.#openDirectory(), stop: () => this.#directory?.close() },
+      this.#web.monitoringPart,
+      this.#web.dashboardPart,
       { name: 'identity', start: () => this.#loadIdentity(), stop: () => this.#identity.settled() },
       { name: 'links', start: () => this.#listen(), stop: () => this.#pool?.stop() },
       { name: 'failure watch', start: () => this.#watchFailures() },
@@ -249,6 +255,12 @@ class RunningPeer implements Peer {
   }
   get endpoints(): Endpoints {
     return this.#theGossip().endpoints
+  }
+  get dashboard() {
+    return this.#web.dashboard
+  }
+  get monitoring() {
+    return this.#web.monitoring
   }
   get jobs() {
     return this.#api.jobs
@@ -355,6 +367,7 @@ class RunningPeer implements Peer {
     this.#onAbort = () => void this.stop()
     signal?.addEventListener('abort', this.#onAbort, { once: true })
     await this.#parts.start(this.#stopping.signal)
+    this.#web.peerStarted()
   }
 
   async #openDirectory(): Promise<void> {

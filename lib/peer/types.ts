@@ -27,6 +27,17 @@ export interface Metrics {
   readonly [name: string]: number | Readonly<Record<string, number>>
 }
 
+/** The dashboard that a peer serves. See docs/dashboard.md. */
+export interface Dashboard {
+  /** host:port, with the port that was bound. */
+  readonly address: string
+  /**
+   * Makes a link that works once, within 15 minutes. The page only reads, unless `operate` is true.
+   * @throws ERR_SKEIN_FORBIDDEN for `operate` on a worker
+   */
+  link(o?: { readonly operate?: boolean }): string
+}
+
 /** A running process of the cluster; also a `Cluster` to work with. */
 export interface Peer extends Cluster, AsyncDisposable {
   readonly id: string
@@ -40,6 +51,10 @@ export interface Peer extends Cluster, AsyncDisposable {
   readonly ended: Promise<unknown>
   /** This peer's local view of service endpoints. Reading it makes no network call. */
   readonly endpoints: Endpoints
+  /** Undefined without the option `dashboard`. */
+  readonly dashboard: Dashboard | undefined
+  /** Where /metrics, /livez and /readyz are served. Undefined without the option `monitoring`. */
+  readonly monitoring: { readonly address: string } | undefined
   /**
    * Runs `work` while this peer is the Raft leader. The signal aborts before any other peer's leader work can begin.
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED

@@ -18,6 +18,7 @@ interface UpOptions extends EngineFlags {
   readonly dir?: string
   readonly listen?: string
   readonly advertise?: string
+  readonly http?: string
   readonly join?: string
   readonly name?: string
   readonly label?: Readonly<Record<string, string>>
@@ -41,6 +42,7 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
       listenAt,
     )
     .option('--advertise <host:port>', 'where others reach it (default: where it listens)', hostPort)
+    .option('--http <host:port>', 'serve /metrics, /livez and /readyz there, without authentication', hostPort)
     .option('--join <string>', 'join string of a cluster, skein://TOKEN@host:port (env SKEIN_JOIN)')
     .option('--expect <number>', 'identical peers that found the cluster together; needs --join with a founding token', count)
     .option('--name <name>', "unique in the cluster (default: the host's name with a random ending)")
@@ -136,6 +138,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(passphrase === undefined ? {} : { passphrase }),
     ...(options.listen === undefined ? {} : { listen: options.listen }),
     ...(options.advertise === undefined ? {} : { advertise: options.advertise }),
+    ...(options.http !== undefined && { monitoring: { listen: options.http } }),
     ...(options.name === undefined ? {} : { name: options.name }),
     ...(options.label === undefined ? {} : { labels: options.label }),
     ...(options.availability === undefined ? {} : { availability: options.availability }),
@@ -185,6 +188,7 @@ async function sayReady(
       role,
       cluster,
       pid: world.pid,
+      ...(peer.monitoring && { http: peer.monitoring.address }),
       ...(invite === undefined ? {} : { invite }),
     }
     world.stdout.write(`${JSON.stringify(ready)}\n`)
@@ -199,6 +203,7 @@ async function sayReady(
   } else if (isManager && !isOpen) {
     lines.push(`  join string:      ${later}${leavesKey ? '   (or worker; or start it with --invite)' : ''}`)
   }
+  if (peer.monitoring) lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz)`)
   lines.push(`  ask it:           skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
   world.stdout.write(`${lines.join('\n')}\n`)
 }

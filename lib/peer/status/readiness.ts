@@ -1,0 +1,25 @@
+import type { Status } from '../../api/types.js'
+
+interface Condition {
+  readonly phase: 'starting' | 'running' | 'stopping'
+  /** The answer of `peer.ready()`. */
+  readonly isInContact: boolean
+  /** Undefined until the peer knows its cluster. */
+  readonly status: Pick<Status, 'role' | 'leader' | 'quorum' | 'commitIndex' | 'appliedIndex'> | undefined
+}
+
+/** A burst of writes stays below this backlog. A manager above it answers watches from old data. */
+const unappliedMax = 10_000
+
+/** The reasons that /readyz reports. Empty if the peer is ready. */
+export function whyNotReady({ phase, isInContact, status }: Condition): string[] {
+  const reasons = phase === 'running' ? [] : [`the peer is ${phase}`]
+  if (status === undefined || phase === 'stopping') return reasons
+  if (!isInContact) {
+    const what = status.role === 'manager' && status.leader === undefined ? 'no leader is known' : 'no session with a leader'
+    reasons.push(`${what}; connected to ${status.quorum.reachable} of ${status.quorum.voters} managers`)
+  }
+  const unapplied = status.commitIndex - status.appliedIndex
+  if (unapplied > unappliedMax) reasons.push(`${unapplied} committed entries are not applied yet`)
+  return reasons
+}

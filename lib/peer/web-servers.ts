@@ -1,0 +1,91 @@
+/** A peer's optional HTTP servers. Their code is loaded only if an option asks for them. */
+import type { Clock } from '../base/clock.js'
+import { messageOf, SkeinError } from '../base/errors.js'
+import type { Manager } from '../manager/index.js'
+import type { DashboardServer } from '../web/dashboard/server.js'
+import type { HttpServer } from '../web/http-server.js'
+import type { ResolvedPeerOptions } from './options.js'
+import type { Part } from './parts.js'
+import { clusterMetrics } from './status/cluster-metrics.js'
+import { whyNotReady } from './status/readiness.js'
+import type { Dashboard, Metrics, Peer } from './types.js'
+
+interface WebWorld {
+  readonly peer: Peer & { readonly failure: unknown }
+  readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring'>
+  readonly clock: Clock
+  manager(): Manager | undefined
+  isStopping(): boolean
+}
+
+export class WebServers {
+  readonly #world: WebWorld
+  #monitoring: HttpServer | undefined
+  #dashboard: DashboardServer | undefined
+  #hasStarted = false
+
+  /** Starts early: probes are answered while the peer waits for a leader, and a busy port fails before it joins. */
+  readonly monitoringPart: Part = {
+    name: 'monitoring',
+    start: () => this.#serveMonitoring(),
+    stop: () => this.#monitoring?.stop(),
+  }
+  /** May start early too: no link exists before `createPeer` resolves. */
+  readonly dashboardPart: Part = { name: 'dashboard', start: () => this.#serveDashboard(), stop: () => this.#dashboard?.stop() }
+
+  constructor(world: WebWorld) {
+    this.#world = world
+  }
+
+  peerStarted(): void {
+    this.#hasStarted = true
+  }
+
+  get monitoring(): Peer['monitoring'] {
+    return this.#monitoring && { address: this.#monitoring.address }
+  }
+
+  get dashboard(): Dashboard | undefined {
+    const server = this.#dashboard
+    if (server === undefined) return undefined
+    const link: Dashboard['link'] = ({ operate } = {}) => {
+      const { role } = this.#world.peer
+      if (operate !== true) return server.link('read')
+      if (role === 'manager') return server.link('operate')
+      const words = 'a worker’s key cannot operate the cluster; make this link on a manager'
+      throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role, verb: 'dashboard.link' })
+    }
+    return { address: server.address, link }
+  }
+
+  async #serveDashboard(): Promise<void> {
+    const { options, peer, clock } = this.#world
+    if (options.dashboard === undefined) return
+    const { serveDashboard } = await import('../web/dashboard/server.js')
+    this.#dashboard = await serveDashboard({ cluster: peer, clock, listen: options.dashboard.listen })
+  }
+
+  async #serveMonitoring(): Promise<void> {
+    const { options, peer, manager, isStopping } = this.#world
+    if (options.monitoring === undefined) return
+    const { serveMonitoring } = await import('../web/monitoring/server.js')
+    this.#monitoring = await serveMonitoring(options.monitoring.listen, {
+      metrics: () => this.#metrics(),
+      whyNotLive: () => (peer.live() ? [] : [messageOf(peer.failure ?? 'the peer has stopped')]),
+      whyNotReady: () =>
+        whyNotReady({
+          phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
+          isInContact: peer.ready(),
+          status: this.#hasStarted ? peer.status() : manager()?.status(),
+        }),
+    })
+  }
+
+  async #metrics(): Promise<Metrics> {
+    const { peer, manager } = this.#world
+    // A leader that loses its quorum must still report its own metrics.
+    const services = peer.leading ? await peer.services.list({}, { deadlineMs: 2_000 }).catch(() => undefined) : undefined
+    const view = manager()?.store.view()
+    return { ...peer.metrics(), ...(services && view && clusterMetrics(view, services.items)) }
+  }
+}

@@ -1,0 +1,37 @@
+/** The changes that an operator can make from the page. */
+import type { IncomingMessage } from 'node:http'
+import { json } from 'node:stream/consumers'
+import * as v from 'valibot'
+import type { Cluster } from '../../api/types.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Action } from './protocol.js'
+
+const bodyBytesMax = 1_024
+const schema = v.variant('verb', [
+  v.strictObject({ verb: v.literal('scale'), target: v.string(), replicas: v.number() }),
+  v.strictObject({ verb: v.picklist(['restart', 'rollback', 'drain', 'activate']), target: v.string() }),
+])
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export async function readAction(request: IncomingMessage): Promise<Action> {
+  const fits = Number(request.headers['content-length']) <= bodyBytesMax
+  const body = fits ? await json(request).catch(() => undefined) : undefined
+  if (v.is(schema, body)) return body
+  const words = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known verb and a target`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'action' })
+}
+
+export function carryOut({ services, nodes }: Cluster, action: Action): Promise<unknown> {
+  switch (action.verb) {
+    case 'scale':
+      return services.scale(action.target, action.replicas)
+    case 'restart':
+      return services.restart(action.target)
+    case 'rollback':
+      return services.rollback(action.target)
+    case 'drain':
+      return nodes.drain(action.target)
+    case 'activate':
+      return nodes.activate(action.target)
+  }
+}

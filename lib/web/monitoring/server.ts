@@ -1,0 +1,29 @@
+/** Serves /metrics, /livez and /readyz. */
+import { type HttpServer, sendJson, serveHttp } from '../http-server.js'
+import { type MetricValues, prometheusText } from './prometheus.js'
+
+export interface Monitored {
+  metrics(): Promise<MetricValues>
+  /** Empty while the peer is live. */
+  whyNotLive(): readonly string[]
+  /** Empty while the peer is ready. */
+  whyNotReady(): readonly string[]
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
+export function serveMonitoring(listen: string, peer: Monitored): Promise<HttpServer> {
+  return serveHttp('monitoring', listen, async ({ method }, response, path) => {
+    if (method !== 'GET' && method !== 'HEAD') {
+      sendJson(response.setHeader('allow', 'GET, HEAD'), 405, { error: 'use GET or HEAD' })
+    } else if (path === '/metrics') {
+      const text = prometheusText({ ...(await peer.metrics()), skein_ready: Number(peer.whyNotReady().length === 0) })
+      response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
+    } else if (path === '/livez' || path === '/readyz') {
+      const reasons = path === '/livez' ? peer.whyNotLive() : peer.whyNotReady()
+      const ok = reasons.length === 0
+      sendJson(response, ok ? 200 : 503, { ok, reasons })
+    } else {
+      sendJson(response, 404, { error: 'no such path; use /metrics, /livez or /readyz' })
+    }
+  })
+}

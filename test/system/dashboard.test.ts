@@ -1,0 +1,156 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import t from 'tap'
+import { createPeer, type InlineFunction, inlineDriver } from '../../lib/index.js'
+import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
+import { eventually } from '../support/engine.js'
+import { cliFile } from '../support/lab-peer.js'
+
+const markup = '<img src=x onerror=alert(1)>'
+const greet: InlineFunction = async ({ log, task, signal }) => {
+  log(`hello from ${task.slot} ${markup}`)
+  await once(signal, 'abort')
+}
+
+const undo: (() => unknown)[] = []
+t.teardown(async () => {
+  for (const step of undo.reverse()) await step()
+})
+const dir = await mkdtemp(join(tmpdir(), 'skein-dashboard-'))
+undo.push(() => rm(dir, { recursive: true }))
+
+function skein(...args: string[]) {
+  const child = spawn(process.execPath, [cliFile, ...args, '--format', 'json'], { stdio: ['ignore', 'pipe', 'ignore'] })
+  const exited = once(child, 'exit')
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  const end = async (signal: NodeJS.Signals): Promise<unknown> => {
+    child.kill(signal)
+    return (await exited)[0]
+  }
+  undo.push(() => end('SIGKILL'))
+  return { end, next: async () => JSON.parse((await lines.next()).value) }
+}
+
+async function start(name: string, join: string) {
+  // Long election timeouts keep m1 the leader on a busy machine.
+  const timing = { electionTicks: 50 }
+  const peer = await createPeer({ name, join, timing, dashboard: {}, drivers: [inlineDriver({ functions: { greet } })] })
+  undo.push(() => peer.stop())
+  return peer
+}
+
+const m1 = skein('up', '--name', 'm1', '--dir', dir, '--invite', '--availability', 'drain', '--http', '127.0.0.1:0')
+const { invite, http } = await m1.next()
+const m2 = await start('m2', invite.manager)
+await start('m3', invite.manager)
+const worker = await start('w1', invite.worker)
+const task = { driver: 'inline', command: ['greet'] }
+await m2.services.create({ name: 'web', labels: { note: markup }, task, mode: { replicas: 2 }, update: { monitorMs: 50 } })
+
+t.test('skein up --http answers probes', async (t) => {
+  t.equal((await fetch(`http://${http}/livez`)).status, 200)
+})
+
+t.test('the server needs a session to read, and an operator’s session to write', async (t) => {
+  const { address, link } = m2.dashboard!
+  const post = (path: string, secret: string, body = '') =>
+    fetch(`http://${address}/api/${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body })
+  const signIn = async (url: string) => ((await (await post('session', url.split('=')[1]!)).json()) as { token: string }).token
+  t.match(address, /^127\.0\.0\.1:/)
+  t.match((await fetch(link())).headers.get('content-security-policy'), /^default-src 'none'; script-src 'sha256-/)
+  for (const path of ['state', 'logs/web']) t.equal((await fetch(`http://${address}/api/${path}`)).status, 401)
+  t.equal((await post('action', await signIn(link()), '{"verb":"restart","target":"web"}')).status, 403)
+  const operator = await signIn(link({ operate: true }))
+  for (const body of ['{', '{"verb":"remove","target":"web"}', '{"verb":"scale","target":"web","replicas":-1}', ' '.repeat(2_000)])
+    t.equal((await post('action', operator, body)).status, 400)
+  t.throws(() => worker.dashboard?.link({ operate: true }), { code: 'ERR_SKEIN_FORBIDDEN' })
+})
+
+t.test('the command only reads with a worker’s key, or with --read-only', async (t) => {
+  for (const command of [skein('dashboard', '--connect', invite.worker), skein('dashboard', '--dir', dir, '--read-only')]) {
+    t.equal((await command.next()).access, 'read')
+    t.equal(await command.end('SIGTERM'), 0)
+  }
+})
+
+t.test('in a browser', { skip: noBrowser }, async (t) => {
+  const command = skein('dashboard', '--dir', dir)
+  const browser = await launchBrowser()
+  undo.push(() => browser.close())
+  const { url } = await command.next()
+  const { page, problems } = await openPage(browser, url)
+  const panel = (name: string) => page.getByRole('region', { name })
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).press('Enter')
+
+  await t.test('labels and the logs of all replicas are shown as text', async (t) => {
+    await page.getByText(`note=${markup}`).waitFor()
+    await press('web')
+    for (const slot of [1, 2]) await page.getByRole('log').getByText(`hello from ${slot} ${markup}`).waitFor()
+    t.equal(await page.locator('img').count(), 0)
+  })
+
+  await t.test('an operator scales, rolls back, restarts and drains by keyboard', async (t) => {
+    const confirm = async (verb: string, name: string): Promise<void> => {
+      await press(`${verb} ${name}`)
+      await page.getByRole('dialog').waitFor()
+      await page.keyboard.press(verb === 'Scale' ? '3' : 'Tab')
+      await page.keyboard.press('Enter')
+      await page.locator('dialog').waitFor({ state: 'detached' })
+    }
+    await confirm('Scale', 'web')
+    await panel('Services').getByText('3 / 3').waitFor()
+    t.match(await panel('Timeline').locator('li', { hasText: 'web scaled' }).innerText(), /by operator/)
+    await m2.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: 'b' } } }))
+    await confirm('Roll back', 'web')
+    t.equal((await m2.services.get('web')).spec.task.env, undefined)
+    await confirm('Restart', 'web')
+    await panel('Timeline').getByText('web restarted').waitFor()
+    await confirm('Drain', 'w1')
+    t.equal((await m2.nodes.get('w1')).availability, 'drain')
+  })
+
+  await t.test('a used link is refused; a worker’s page only reads, and fits 320 px in dark and light', async (t) => {
+    const other = await openPage(browser, url, { viewport: { width: 320, height: 640 }, reducedMotion: 'reduce' })
+    t.match(await other.page.getByRole('alert').innerText(), /already used/)
+    t.not((await command.next()).url, url)
+    await other.page.goto(worker.dashboard!.link())
+    await other.page.getByRole('button', { name: 'web', exact: true }).click()
+    t.equal(await other.page.getByRole('button', { name: /Scale|Restart|Drain/ }).count(), 0)
+    t.equal(await other.page.evaluate('document.documentElement.scrollWidth'), 320)
+    t.equal(await other.page.evaluate('getComputedStyle(document.querySelector(".bar i")).transitionDuration'), '0s')
+    const background = () => other.page.evaluate('getComputedStyle(document.body).backgroundColor')
+    const light = await background()
+    await other.page.emulateMedia({ colorScheme: 'dark' })
+    t.not(await background(), light)
+    await other.page.close()
+  })
+
+  await t.test('the page shows the death of the leader, through which it was connected', async (t) => {
+    await eventually('three managers vote', () => m2.status().quorum.voters === 3)
+    t.equal(await page.locator('#leader').innerText(), 'm1')
+    const killedMs = performance.now()
+    await m1.end('SIGKILL')
+    await page.waitForFunction(() => (globalThis as { leader?: { textContent: string } }).leader?.textContent !== 'm1')
+    t.comment(`shown after ${Math.round(performance.now() - killedMs)} ms`)
+    await page.locator('#leader', { hasText: /m[23]/ }).waitFor()
+    await panel('Needs attention').getByText('Node m1 is').waitFor()
+  })
+
+  await t.test('after a reload, thousands of pending tasks are one line with their reason', async (t) => {
+    await page.reload()
+    await m2.services.create({ name: 'big', task, mode: { replicas: 3_000 }, placement: { constraints: ['node.labels.gpu == yes'] } })
+    await press('big: 3000 tasks pending')
+    t.match(await panel('Needs attention').innerText(), /gpu|constraint/)
+    t.ok((await page.locator('*').count()) < 1_000)
+  })
+
+  await t.test('the page made no error and no foreign request, and says when its server is gone', async (t) => {
+    t.strictSame(problems, [])
+    t.equal(await command.end('SIGINT'), 0)
+    await page.getByText('server does not answer').waitFor()
+  })
+})

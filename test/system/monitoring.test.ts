@@ -1,0 +1,65 @@
+import { spawnSync } from 'node:child_process'
+import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
+import { createPeer, type Peer } from '../../lib/index.js'
+import { eventually } from '../support/engine.js'
+import { unusedPort } from '../support/reach.js'
+
+const monitoring = { listen: '127.0.0.1:0' }
+const first = await createPeer({ monitoring })
+const second = await createPeer({ monitoring, join: await first.invite('manager') })
+const worker = await createPeer({ monitoring, join: await first.invite('worker') })
+const peers = [first, second, worker]
+t.teardown(() => Promise.all(peers.map((peer) => peer.stop())))
+
+const get = (peer: Peer, path: string) => fetch(`http://${peer.monitoring?.address}${path}`)
+const scrape = () => Promise.all(peers.map(async (peer) => (await get(peer, '/metrics')).text()))
+
+t.test('every peer reports its own metrics, and only the leader those of the cluster', async (t) => {
+  await first.services.create({ name: 'web', task: { command: ['true'] }, placement: { constraints: ['node.labels.a == b'] } })
+  const all = (await scrape()).join('')
+  t.equal(all.match(/^skein_members \d/gm)?.length, 3)
+  t.equal(all.match(/^skein_service_desired_tasks\{service="web"\} 1$/gm)?.length, 1)
+  t.match(all, /^skein_raft_commit_seconds_count [1-9]/m)
+  t.match(all, /^skein_raft_peer_match_index\{raft_id="\d+"\} \d/m)
+})
+
+t.test('promtool has no complaint', { skip: spawnSync('promtool', ['--version']).status !== 0 && 'needs promtool' }, async (t) => {
+  for (const input of await scrape()) {
+    const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })
+    t.strictSame([status, stdout + stderr], [0, ''])
+  }
+})
+
+t.test('bad settings and unknown paths are refused', async (t) => {
+  await t.rejects(createPeer({ monitoring: { listen: first.monitoring!.address } }), { code: 'ERR_SKEIN_PORT_IN_USE' })
+  await t.rejects(createPeer({ monitoring: { listen: '127.0.0.1:99999' } }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  await t.rejects(createPeer({ dashboard: { port: 1 } as never }), { message: /^dashboard\.port: expected \{ listen/ })
+  t.equal((await get(first, '/')).status, 404)
+})
+
+t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
+  const listen = `127.0.0.1:${await unusedPort()}`
+  const [asked, answer] = [deferred<void>(), deferred<string>()]
+  const join = (): Promise<string> => {
+    asked.resolve()
+    return answer.promise
+  }
+  const starting = createPeer({ monitoring: { listen }, join })
+  await asked.promise
+  for (const path of ['livez', 'metrics']) t.equal((await fetch(`http://${listen}/${path}`)).status, 200)
+  t.strictSame(await (await fetch(`http://${listen}/readyz`)).json(), { ok: false, reasons: ['the peer is starting'] })
+  answer.resolve(await first.invite('worker'))
+  const peer = await starting
+  t.strictSame(await (await get(peer, '/readyz')).json(), { ok: true, reasons: [] })
+  await peer.stop()
+  await t.rejects(get(peer, '/livez'))
+})
+
+t.test('a worker without managers stays live, and says why it is not ready', async (t) => {
+  await second.stop()
+  await first.stop()
+  await eventually('the worker is not ready', async () => (await get(worker, '/readyz')).status === 503)
+  t.match(await (await get(worker, '/readyz')).json(), { reasons: [/^no session with a leader; connected to/] })
+  t.equal((await get(worker, '/livez')).status, 200)
+})
