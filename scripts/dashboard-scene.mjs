@@ -4,8 +4,8 @@ import { createPeer, inlineDriver } from '../dist/lib/index.js'
 import { openPage } from '../dist/test/support/browser.js'
 
 const functions = {
-  async serve({ log, task, signal }) {
-    log(`listening on :${8000 + task.slot}`)
+  async serve({ log, signal }) {
+    log('listening')
     await once(signal, 'abort')
   },
   async crash({ log }) {
@@ -25,7 +25,12 @@ export async function dashboardScene(browser, path, look) {
     const { cpuNanos, memoryBytes } = (await nodes.get('m1')).description.resources
     const create = (name, replicas, share, { run = 'serve', ...spec } = {}) => {
       const reserve = { cpus: (share * cpuNanos) / 2e9, memoryBytes: Math.floor(share * memoryBytes) }
-      return services.create({ name, mode: { replicas }, task: { driver: 'inline', command: [run], resources: { reserve } }, ...spec })
+      return services.create({
+        name,
+        mode: { replicas },
+        task: { driver: 'inline', command: [run], resources: { reserve } },
+        ...spec,
+      })
     }
     await create('db', 2, 0.25)
     await create('api', 8, 0.1, { labels: { team: 'shop' }, update: { parallelism: 3, monitorMs: 100, delayMs: 120_000 } })

@@ -65,7 +65,12 @@ t.test('the server needs a session to read, and an operator’s session to write
   for (const path of ['state', 'logs/web']) t.equal((await fetch(`http://${address}/api/${path}`)).status, 401)
   t.equal((await post('action', await signIn(link()), '{"verb":"restart","target":"web"}')).status, 403)
   const operator = await signIn(link({ operate: true }))
-  for (const body of ['{', '{"verb":"remove","target":"web"}', '{"verb":"scale","target":"web","replicas":-1}', ' '.repeat(2_000)])
+  for (const body of [
+    '{',
+    '{"verb":"remove","target":"web"}',
+    '{"verb":"scale","target":"web","replicas":-1}',
+    ' '.repeat(2_000),
+  ])
     t.equal((await post('action', operator, body)).status, 400)
   t.throws(() => worker.dashboard?.link({ operate: true }), { code: 'ERR_SKEIN_FORBIDDEN' })
 })
@@ -103,7 +108,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     }
     await confirm('Scale', 'web')
     await panel('Services').getByText('3 / 3').waitFor()
-    t.match(await panel('Timeline').locator('li', { hasText: 'web scaled' }).innerText(), /by operator/)
+    t.match(await panel('Timeline').locator('li', { hasText: 'web scaled' }).textContent(), /by operator/)
     await m2.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: 'b' } } }))
     await confirm('Roll back', 'web')
     t.equal((await m2.services.get('web')).spec.task.env, undefined)
@@ -115,7 +120,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
 
   await t.test('a used link is refused; a worker’s page only reads, and fits 320 px in dark and light', async (t) => {
     const other = await openPage(browser, url, { viewport: { width: 320, height: 640 }, reducedMotion: 'reduce' })
-    t.match(await other.page.getByRole('alert').innerText(), /already used/)
+    t.match(await other.page.getByRole('alert').textContent(), /already used/)
     t.not((await command.next()).url, url)
     await other.page.goto(worker.dashboard!.link())
     await other.page.getByRole('button', { name: 'web', exact: true }).click()
@@ -131,7 +136,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
 
   await t.test('the page shows the death of the leader, through which it was connected', async (t) => {
     await eventually('three managers vote', () => m2.status().quorum.voters === 3)
-    t.equal(await page.locator('#leader').innerText(), 'm1')
+    t.equal(await page.locator('#leader').textContent(), 'm1')
     const killedMs = performance.now()
     await m1.end('SIGKILL')
     await page.waitForFunction(() => (globalThis as { leader?: { textContent: string } }).leader?.textContent !== 'm1')
@@ -142,9 +147,14 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
 
   await t.test('after a reload, thousands of pending tasks are one line with their reason', async (t) => {
     await page.reload()
-    await m2.services.create({ name: 'big', task, mode: { replicas: 3_000 }, placement: { constraints: ['node.labels.gpu == yes'] } })
+    await m2.services.create({
+      name: 'big',
+      task,
+      mode: { replicas: 3_000 },
+      placement: { constraints: ['node.labels.gpu == yes'] },
+    })
     await press('big: 3000 tasks pending')
-    t.match(await panel('Needs attention').innerText(), /gpu|constraint/)
+    t.match(await panel('Needs attention').textContent(), /gpu|constraint/)
     t.ok((await page.locator('*').count()) < 1_000)
   })
 

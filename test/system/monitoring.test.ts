@@ -24,12 +24,16 @@ t.test('every peer reports its own metrics, and only the leader those of the clu
   t.match(all, /^skein_raft_peer_match_index\{raft_id="\d+"\} \d/m)
 })
 
-t.test('promtool has no complaint', { skip: spawnSync('promtool', ['--version']).status !== 0 && 'needs promtool' }, async (t) => {
-  for (const input of await scrape()) {
-    const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })
-    t.strictSame([status, stdout + stderr], [0, ''])
-  }
-})
+t.test(
+  'promtool has no complaint',
+  { skip: spawnSync('promtool', ['--version']).status !== 0 && 'needs promtool' },
+  async (t) => {
+    for (const input of await scrape()) {
+      const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })
+      t.strictSame([status, stdout + stderr], [0, ''])
+    }
+  },
+)
 
 t.test('bad settings and unknown paths are refused', async (t) => {
   await t.rejects(createPeer({ monitoring: { listen: first.monitoring!.address } }), { code: 'ERR_SKEIN_PORT_IN_USE' })

@@ -9,7 +9,10 @@ const running = { service: 's', serviceName: 'web', slot: 1, desired: 'running',
 const failed = { observed: 'failed', desired: 'shutdown', why: 'exit 1' } as const
 
 function rowsOf(tasks: readonly Partial<Task>[], wallMs = 0) {
-  return taskRows(tasks.map((task, id) => ({ ...running, id: String(id), updatedAt: new Date(0), ...task }) as Task), wallMs)
+  return taskRows(
+    tasks.map((task, id) => ({ ...running, id: String(id), updatedAt: new Date(0), ...task }) as Task),
+    wallMs,
+  )
 }
 
 t.test('a slot shows its live tasks, and a failure for as long as it matters', async (t) => {
@@ -24,14 +27,23 @@ t.test('a slot shows its live tasks, and a failure for as long as it matters', a
     [[{ observed: 'complete' }], 0, []],
   ]
   for (const [tasks, wallMs, expected] of cases)
-    t.strictSame(rowsOf(tasks, wallMs).map(({ tone, state, why }) => `${tone} ${state} ${why}`.trim()), expected)
+    t.strictSame(
+      rowsOf(tasks, wallMs).map(({ tone, state, why }) => `${tone} ${state} ${why}`.trim()),
+      expected,
+    )
 })
 
 t.test('thousands of tasks become a few tiles and problems, and a single failure stays visible', async (t) => {
   const pending = { observed: 'pending', why: 'no room' } as const
   const rows = rowsOf([failed, ...Array.from({ length: 5_000 }, (_, at) => ({ slot: at + 2, ...(at >= 3_000 && pending) }))])
-  t.strictSame(tilesOf(rows).map(({ count }) => count), [1, 3_000, 2_000])
-  t.strictSame(problemsOf([], [], rows).map(({ title }) => title), ['web.1: failed', 'web: 2000 tasks pending'])
+  t.strictSame(
+    tilesOf(rows).map(({ count }) => count),
+    [1, 3_000, 2_000],
+  )
+  t.strictSame(
+    problemsOf([], [], rows).map(({ title }) => title),
+    ['web.1: failed', 'web: 2000 tasks pending'],
+  )
 })
 
 t.test('a slow reader gets one patch with only the net change', async (t) => {

@@ -26,6 +26,8 @@ export interface NodeRow {
   readonly state: string
   readonly availability: string
   readonly why: string
+  /** A runtime driver can take no new task, for the reason in `why`. */
+  readonly hasDriverTrouble: boolean
   readonly address: string
   readonly labels: readonly string[]
   readonly capacity: Amounts

@@ -18,7 +18,9 @@ export function nodeRow(node: Node): NodeRow {
   const { cpuNanos = 0, memoryBytes = 0 } = node.description?.resources ?? {}
   const capacity = { cpus: cpuNanos / 1e9, memoryBytes }
   const role = node.raft === 'learner' ? 'learner' : node.role
-  return { id, name, role, state, availability, why, address, labels: labelTexts(node.labels), capacity, reserved, load }
+  const hasDriverTrouble = Object.values(node.description?.driverStatus ?? {}).some(({ trouble }) => trouble !== undefined)
+  const labels = labelTexts(node.labels)
+  return { id, name, role, state, availability, why, hasDriverTrouble, address, labels, capacity, reserved, load }
 }
 
 export function serviceRow(service: Service): ServiceRow {

@@ -34,8 +34,8 @@ export function groupBy<T, Key>(items: readonly T[], keyOf: (item: T) => Key): M
   return groups
 }
 
-export function nodeTone({ state }: NodeRow): Tone {
-  if (state === 'ready') return 'ok'
+export function nodeTone({ state, hasDriverTrouble }: NodeRow): Tone {
+  if (state === 'ready' && !hasDriverTrouble) return 'ok'
   return state === 'down' ? 'bad' : 'warn'
 }
 
@@ -49,7 +49,7 @@ export function tilesOf(tasks: readonly TaskRow[]): Tile[] {
 /** What is wrong, worst first. Tasks of one service with the same reason are one problem. */
 export function problemsOf(nodes: readonly NodeRow[], services: readonly ServiceRow[], tasks: readonly TaskRow[]): Problem[] {
   const isTroubled = ({ tone }: { readonly tone: Tone }): boolean => tone === 'bad' || tone === 'warn'
-  const ofNodes = nodes.map((node) => ({ tone: nodeTone(node), title: `Node ${node.name} is ${node.state}`, why: node.why }))
+  const ofNodes = nodes.map((node) => ({ tone: nodeTone(node), title: `Node ${node.name} is ${node.state === 'ready' ? 'impaired' : node.state}`, why: node.why }))
   const ofServices = services
     .filter(({ why }) => why !== '')
     .map(({ id, tone, name, state, why }) => ({ tone, title: `${name}: ${state}`, why, service: id }))

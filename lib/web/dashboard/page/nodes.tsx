@@ -120,7 +120,7 @@ export function Members({ nodes, leader }: { nodes: readonly NodeRow[]; leader: 
                   {Math.round(node.load.lagMs)} ms
                 </span>
               )}
-              {node.why}
+              {node.why !== node.state && node.why}
               <Labels labels={node.labels} />
             </small>
           </li>

@@ -75,7 +75,7 @@ export function Time({ atMs }: { atMs: number }) {
 }
 
 /** No reds or yellows: those mean trouble. */
-const hues = [222, 160, 275, 192, 315, 110, 248]
+const hues = [215, 160, 300, 188, 268, 110, 240]
 
 export function colourOf(index: number): Record<string, string> {
   return { '--hue': String(hues[index % hues.length] ?? hues[0]) }

@@ -55,7 +55,7 @@ function Entry({ service, nodes, tasks, selected, select, propose }: Shared & { 
           <Badge tone={service.tone}>{service.state}</Badge>
         </span>
         {rollout ? (
-          <Bar total={rollout.total} parts={{ busy: rollout.done, bad: rollout.failed }} />
+          <Bar total={rollout.total} parts={{ busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) }} />
         ) : (
           <Bar total={desired} parts={{ ok: reached }} />
         )}
