@@ -79,15 +79,15 @@ export class Session implements AsyncDisposable {
   }
 
   /** Connects at the first call. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when there is nowhere to connect to, ERR_SKEIN_UNREACHABLE */
-  cluster(): Promise<Cluster> {
-    this.#connected ??= this.#connect()
+  cluster(o: { readonly discover?: boolean } = {}): Promise<Cluster> {
+    this.#connected ??= this.#connect(o)
     return this.#connected
   }
 
-  async #connect(): Promise<Cluster & AsyncDisposable> {
+  async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
     const { url, dir } = await controlUrl(this.world, this.options)
     try {
-      return await this.world.connect(url, { signal: this.signal })
+      return await this.world.connect(url, { ...o, signal: this.signal })
     } catch (error) {
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.

@@ -60,7 +60,7 @@ export interface CliWorld {
   openInput?(mode: 'raw' | 'plain'): TypedInput
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
   onSignal(heard: (signal: CliSignal, count: number) => void): () => void
-  connect(url: string, o: { readonly signal: AbortSignal }): Promise<Cluster & AsyncDisposable>
+  connect(url: string, o: { readonly signal: AbortSignal; readonly discover?: boolean }): Promise<Cluster & AsyncDisposable>
   /** The socket of this machine's Docker engine, if there is one. */
   findEngine?(): string | undefined
   createPeer(options: PeerOptions): Promise<PeerHandle>

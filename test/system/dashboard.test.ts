@@ -7,7 +7,6 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import { createPeer, type InlineFunction, inlineDriver } from '../../lib/index.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
-import { eventually } from '../support/engine.js'
 import { cliFile } from '../support/lab-peer.js'
 
 const markup = '<img src=x onerror=alert(1)>'
@@ -35,28 +34,25 @@ function skein(...args: string[]) {
   return { end, next: async () => JSON.parse((await lines.next()).value) }
 }
 
-async function start(name: string, join: string) {
-  // Long election timeouts keep m1 the leader on a busy machine.
-  const timing = { electionTicks: 50 }
-  const peer = await createPeer({ name, join, timing, dashboard: {}, drivers: [inlineDriver({ functions: { greet } })] })
+async function start(name: string, join?: string) {
+  const peer = await createPeer({ name, join, dashboard: {}, drivers: [inlineDriver({ functions: { greet } })] })
   undo.push(() => peer.stop())
   return peer
 }
 
-const m1 = skein('up', '--name', 'm1', '--dir', dir, '--invite', '--availability', 'drain', '--http', '127.0.0.1:0')
-const { invite, http } = await m1.next()
-const m2 = await start('m2', invite.manager)
-await start('m3', invite.manager)
+async function up(name: string, ...flags: string[]) {
+  const { end, next } = skein('up', '--name', name, '--dir', join(dir, name), '--invite', ...flags)
+  return { end, ...(await next()) }
+}
+
+const manager = await start('m1')
+const invite = { manager: await manager.invite('manager'), worker: await manager.invite('worker') }
 const worker = await start('w1', invite.worker)
 const task = { driver: 'inline', command: ['greet'] }
-await m2.services.create({ name: 'web', labels: { note: markup }, task, mode: { replicas: 2 }, update: { monitorMs: 50 } })
-
-t.test('skein up --http answers probes', async (t) => {
-  t.equal((await fetch(`http://${http}/livez`)).status, 200)
-})
+await manager.services.create({ name: 'web', labels: { note: markup }, task, mode: { replicas: 2 }, update: { monitorMs: 50 } })
 
 t.test('the server needs a session to read, and an operator’s session to write', async (t) => {
-  const { address, link } = m2.dashboard!
+  const { address, link } = manager.dashboard!
   const post = (path: string, secret: string, body = '') =>
     fetch(`http://${address}/api/${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body })
   const signIn = async (url: string) => ((await (await post('session', url.split('=')[1]!)).json()) as { token: string }).token
@@ -76,14 +72,17 @@ t.test('the server needs a session to read, and an operator’s session to write
 })
 
 t.test('the command only reads with a worker’s key, or with --read-only', async (t) => {
-  for (const command of [skein('dashboard', '--connect', invite.worker), skein('dashboard', '--dir', dir, '--read-only')]) {
+  for (const command of [
+    skein('dashboard', '--connect', invite.worker),
+    skein('dashboard', '--connect', invite.manager, '--read-only'),
+  ]) {
     t.equal((await command.next()).access, 'read')
     t.equal(await command.end('SIGTERM'), 0)
   }
 })
 
 t.test('in a browser', { skip: noBrowser }, async (t) => {
-  const command = skein('dashboard', '--dir', dir)
+  const command = skein('dashboard', '--connect', invite.manager)
   const browser = await launchBrowser()
   undo.push(() => browser.close())
   const { url } = await command.next()
@@ -109,13 +108,13 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     await confirm('Scale', 'web')
     await panel('Services').getByText('3 / 3').waitFor()
     t.match(await panel('Timeline').locator('li', { hasText: 'web scaled' }).textContent(), /by operator/)
-    await m2.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: 'b' } } }))
+    await manager.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: 'b' } } }))
     await confirm('Roll back', 'web')
-    t.equal((await m2.services.get('web')).spec.task.env, undefined)
+    t.equal((await manager.services.get('web')).spec.task.env, undefined)
     await confirm('Restart', 'web')
     await panel('Timeline').getByText('web restarted').waitFor()
     await confirm('Drain', 'w1')
-    t.equal((await m2.nodes.get('w1')).availability, 'drain')
+    t.equal((await manager.nodes.get('w1')).availability, 'drain')
   })
 
   await t.test('a used link is refused; a worker’s page only reads, and fits 320 px in dark and light', async (t) => {
@@ -134,20 +133,26 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
     await other.page.close()
   })
 
-  await t.test('the page shows the death of the leader, through which it was connected', async (t) => {
-    await eventually('three managers vote', () => m2.status().quorum.voters === 3)
-    t.equal(await page.locator('#leader').textContent(), 'm1')
+  await t.test('the page shows the death of the leader, and then its successor', async (t) => {
+    const first = await up('a', '--http', '127.0.0.1:0')
+    t.equal((await fetch(`http://${first.http}/livez`)).status, 200)
+    const managers = [first, ...(await Promise.all(['b', 'c'].map((name) => up(name, '--join', first.invite.manager))))]
+    const { page } = await openPage(browser, (await skein('dashboard', '--dir', join(dir, 'a')).next()).url)
+    await page.locator('#managers', { hasText: '3 / 3' }).waitFor()
+    // Usually the founder, which is the only manager that the command was given.
+    const name = await page.locator('#leader', { hasText: /^[abc]$/ }).textContent()
     const killedMs = performance.now()
-    await m1.end('SIGKILL')
-    await page.waitForFunction(() => (globalThis as { leader?: { textContent: string } }).leader?.textContent !== 'm1')
+    await managers.find((each) => each.name === name).end('SIGKILL')
+    await page.locator('#leader', { hasNotText: String(name) }).waitFor()
     t.comment(`shown after ${Math.round(performance.now() - killedMs)} ms`)
-    await page.locator('#leader', { hasText: /m[23]/ }).waitFor()
-    await panel('Needs attention').getByText('Node m1 is').waitFor()
+    await page.locator('#leader', { hasText: /^[abc]$/ }).waitFor()
+    await page.getByText(`Node ${name} is`).first().waitFor()
+    await page.close()
   })
 
   await t.test('after a reload, thousands of pending tasks are one line with their reason', async (t) => {
     await page.reload()
-    await m2.services.create({
+    await manager.services.create({
       name: 'big',
       task,
       mode: { replicas: 3_000 },

@@ -17,7 +17,7 @@ export function addDashboardCommand(program: Command, act: Act): void {
 async function serve(session: Session, flags: { readonly listen?: string; readonly readOnly?: true }): Promise<ExitCode> {
   const { world, output, signal } = session
   const { serveDashboard } = await import('../../web/dashboard/server.js')
-  const cluster = await session.cluster()
+  const cluster = await session.cluster({ discover: true })
   const access = !flags.readOnly && (await mayOperate(cluster, session.call)) ? 'operate' : 'read'
   const printLink = (words: string): void => {
     const url = server.link(access)

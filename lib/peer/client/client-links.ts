@@ -21,6 +21,8 @@ import { Seeds } from './seeds.js'
 const [promptMs, patientMs] = [2_000, 10_000]
 /** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
 const knownMax = 32
+/** A manager that joined more recently than this may be unknown to a client that discovers managers. */
+const discoverEveryMs = 3_000
 
 /** The addresses and credentials parsed from a client's URL. */
 interface Target {
@@ -38,6 +40,7 @@ export class ClientLinks implements ManagersInReach {
   readonly #seeds: Seeds
   /** The resolved addresses of the URL, plus manager addresses learned from workers. */
   #known: string[] = []
+  #discovered: readonly string[] = []
   readonly #pool: LinkPool
   readonly #stopping = new AbortController()
   #current: Link | undefined
@@ -79,11 +82,22 @@ export class ClientLinks implements ManagersInReach {
   }
 
   others({ dialledAt }: Link): readonly OtherManager[] {
-    return this.#known.filter((address) => address !== dialledAt).map((address) => ({ address }))
+    return [...new Set([...this.#known, ...this.#discovered])]
+      .filter((address) => address !== dialledAt)
+      .map((address) => ({ address }))
   }
 
   dial(address: string): Promise<Link> {
     return this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
+  }
+
+  /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
+  async discoverManagers(): Promise<void> {
+    while (!this.stopping.aborted) {
+      const named = this.#current?.isUp === true ? await managersAsOf(this.#current) : []
+      if (named.length > 0) this.#discovered = named.slice(0, knownMax)
+      await pause(systemClock, discoverEveryMs, this.stopping)
+    }
   }
 
   stop(): Promise<void> {
@@ -103,7 +117,7 @@ export class ClientLinks implements ManagersInReach {
   }
 
   async #dialNext(deadlineMs: number): Promise<Link> {
-    const addresses = await this.#seeds.list(deadlineMs)
+    const addresses = [...new Set([...(await this.#seeds.list(deadlineMs)), ...this.#discovered])]
     const first = this.#turn % addresses.length
     this.#known = [...addresses.slice(first), ...addresses.slice(0, first)]
     const signal = this.stopping

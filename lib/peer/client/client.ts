@@ -14,12 +14,16 @@ import { ManagerChoice } from './manager-choice.js'
  * access. The worker token allows reads and use of the key-value store. The token is exchanged for a 12-hour certificate, which
  * is renewed as needed. The link keeps the process alive until `stop()`.
  * @param url `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
+ * @param o With `discover`, the client also fails over to managers that the URL does not name.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
  * ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
  */
-export async function connect(url: string, o: { readonly signal?: AbortSignal } = {}): Promise<Client> {
-  refuseUnknown('connect', o, ['signal'], sharedOptions)
+export async function connect(
+  url: string,
+  o: { readonly signal?: AbortSignal; readonly discover?: boolean } = {},
+): Promise<Client> {
+  refuseUnknown('connect', o, ['signal', 'discover'], sharedOptions)
   const links = new ClientLinks(url)
   const choice = new ManagerChoice(links)
   const caller = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
@@ -42,6 +46,7 @@ export async function connect(url: string, o: { readonly signal?: AbortSignal } 
     await stop()
     throw error
   }
+  if (o.discover === true) void links.discoverManagers()
   const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head))
   return { ...cluster, ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
 }

@@ -49,7 +49,11 @@ export function tilesOf(tasks: readonly TaskRow[]): Tile[] {
 /** What is wrong, worst first. Tasks of one service with the same reason are one problem. */
 export function problemsOf(nodes: readonly NodeRow[], services: readonly ServiceRow[], tasks: readonly TaskRow[]): Problem[] {
   const isTroubled = ({ tone }: { readonly tone: Tone }): boolean => tone === 'bad' || tone === 'warn'
-  const ofNodes = nodes.map((node) => ({ tone: nodeTone(node), title: `Node ${node.name} is ${node.state === 'ready' ? 'impaired' : node.state}`, why: node.why }))
+  const ofNodes = nodes.map((node) => ({
+    tone: nodeTone(node),
+    title: `Node ${node.name} is ${node.state === 'ready' ? 'impaired' : node.state}`,
+    why: node.why,
+  }))
   const ofServices = services
     .filter(({ why }) => why !== '')
     .map(({ id, tone, name, state, why }) => ({ tone, title: `${name}: ${state}`, why, service: id }))

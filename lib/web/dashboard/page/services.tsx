@@ -55,7 +55,10 @@ function Entry({ service, nodes, tasks, selected, select, propose }: Shared & { 
           <Badge tone={service.tone}>{service.state}</Badge>
         </span>
         {rollout ? (
-          <Bar total={rollout.total} parts={{ busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) }} />
+          <Bar
+            total={rollout.total}
+            parts={{ busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) }}
+          />
         ) : (
           <Bar total={desired} parts={{ ok: reached }} />
         )}
