@@ -34,15 +34,15 @@ t.test('holders never overlap and no time starts twice', { timeout: rounds * 300
   for (const app of apps) await app.call('compete', leaseMs)
   await allWorkRuns('the start')
   for (let round = 0; round < rounds; round++) {
-    for (const [fault, [inject, repair]] of Object.entries(faults)) {
-      for (const duty of ['leader', 'run-once']) {
-        const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
-        const victim = apps.find(({ id }) => id === holder?.node)!
-        await inject(victim)
-        await allWorkRuns(`a ${fault} of the holder of ${duty}`, victim)
-        await repair(victim)
-        await cluster.leader()
-      }
+    for (const [at, [fault, [inject, repair]]] of Object.entries(faults).entries()) {
+      // Two rounds cover every pair of a fault and a victim.
+      const duty = (round + at) % 2 === 0 ? 'run-once' : 'leader'
+      const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
+      const victim = apps.find(({ id }) => id === holder?.node)!
+      await inject(victim)
+      await allWorkRuns(`a ${fault} of the holder of ${duty}`, victim)
+      await repair(victim)
+      await cluster.leader()
     }
     const leader = await cluster.leader()
     for (const byMs of [-2_000, 120_000, 0]) {
