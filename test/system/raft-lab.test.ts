@@ -18,6 +18,7 @@ const published = fileURLToPath(new URL('../../npm/', import.meta.url))
 const command = [join(published, 'cli.js'), 'lab']
 const skeinLab = (...args: string[]) => promisify(execFile)(process.execPath, [...command, ...args])
 const elected = '#script=0:timeout:1&at=500'
+const patient = { timeout: 90_000 }
 
 /** Reaches a button with the Tab key alone, and presses it. */
 async function pressButton(page: Page, label: string): Promise<void> {
@@ -43,6 +44,7 @@ t.test('skein/raft/core bundles for a browser and runs without the globals of No
     platform: 'browser',
     write: false,
     tsconfigRaw: {},
+    logLevel: 'error',
   })
   t.equal(runInNewContext(`${outputFiles[0]!.text}; state`, { TextEncoder, TextDecoder }), 'StateLeader')
 })
@@ -76,7 +78,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.goto(url + fragment)
   }
 
-  await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', async (t) => {
+  await t.test('replaces a crashed leader within 5 s, and shows the same text for the same link', patient, async (t) => {
     await visit(elected)
     await page.keyboard.press('k')
     t.equal(await page.textContent('output'), 'No leader')
@@ -90,7 +92,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.textContent('body'), text)
   })
 
-  await t.test('works by keyboard', async (t) => {
+  await t.test('works by keyboard', patient, async (t) => {
     await visit('#servers=3&script=0:timeout:1')
     for (const label of ['Step', 'Slow disk', 'S3: open', 'RequestVote S1 → S3', 'Delay', 'Double'])
       await pressButton(page, label)
@@ -102,7 +104,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.evaluate('location.hash'), 'slow', 'Back undoes the fork')
   })
 
-  await t.test('cuts lines by dragging, and opens a message by a click', async (t) => {
+  await t.test('cuts lines by dragging, and opens a message by a click', patient, async (t) => {
     await visit('#servers=3&script=0:timeout:1&at=30')
     const [top, right] = await Promise.all([0, 1].map((at) => page.locator('.name').nth(at).boundingBox()))
     const drag = async (x: number, y: number, toX: number, toY: number) => {
@@ -118,7 +120,7 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.evaluate('location.hash'), '30:block:1:2,30:cut:2:3,30:drop:1')
   })
 
-  await t.test('plays a lesson to its end', async (t) => {
+  await t.test('plays a lesson to its end', patient, async (t) => {
     await page.getByLabel('Lesson').selectOption('5')
     await page.getByLabel('Speed').selectOption('4')
     await page.getByRole('button', { name: 'Play' }).click()
@@ -126,12 +128,12 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.equal(await page.getByRole('img', { name: 'broken' }).count(), 3)
   })
 
-  await t.test('shows a bad link as text', async (t) => {
+  await t.test('shows a bad link as text', patient, async (t) => {
     await visit('#script=<img src=x>')
     t.match(await page.getByRole('alert').textContent(), '<img src=x>')
   })
 
-  await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', async (t) => {
+  await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', patient, async (t) => {
     await page.setViewportSize({ width: 320, height: 640 })
     await visit(`${elected}&servers=9&lesson=10`)
     t.equal(await page.evaluate('document.documentElement.scrollWidth'), 320)

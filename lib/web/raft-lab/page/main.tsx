@@ -18,12 +18,12 @@ function Lab({ player }: Props) {
         <section class="panel stage" aria-label="Cluster">
           <ClusterControls player={player} />
           <div id="ring" />
+          <OpenedMessage player={player} />
           <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
           <ServerControls player={player} />
           <Logs player={player} />
-          <OpenedMessage player={player} />
           <Notes player={player} />
         </div>
         <Lamps player={player} />
