@@ -20,6 +20,7 @@ export type {
   Turn,
 } from './api/duty-types.js'
 export type { ClusterEvent, EventOptions } from './api/event-types.js'
+export type { Hold, PathStep, UrlWhy } from './api/http-control.js'
 export type {
   BuildOptions,
   BuildSpec,
@@ -94,6 +95,7 @@ export {
   type UnitLogLine,
 } from './drivers/index.js'
 export type { HealthCheck } from './model/health.js'
+export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
 export type { BindMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
 export type { Dependency, PreDeploy } from './model/order.js'

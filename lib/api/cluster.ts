@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { retry } from '../base/retry.js'
 import type { LogOptions } from '../drivers/driver.js'
+import { holdMsMax } from '../model/http-route.js'
 import { checkPayload, type PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
@@ -32,6 +33,7 @@ import type {
   WaitingCall,
   WatchOptions,
 } from './types.js'
+import { addressesOf, targetOf } from './url-target.js'
 
 /** Attempts that `services.update` makes when the spec is changed concurrently. */
 const updateTriesMax = 10
@@ -97,6 +99,8 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     replace: (ref, spec, version, o) => changed(o, () => call('services.replace', { ref, spec, version }, o, waiting)),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting)),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting)),
+    hold: (ref, o) => call('services.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'] }),
+    release: (ref, o) => call('services.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
       changed(o, async () => {
         headOf('services.update', o, waiting.own)
@@ -211,6 +215,13 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       refuseUnknown('follow', o, followOptions)
       for (const goal of goals) refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion'])
       return follow(caller, clock, goals, o)
+    },
+    async why(url, o) {
+      const { host } = targetOf(url)
+      return await call('routes.why', { url, addresses: await addressesOf(o?.address ?? host) }, o, {
+        own: ['address'],
+        name: 'why',
+      })
     },
     clusterStatus: (o) => call('status', {}, o),
     invite: (role, o) => call('invite', { role }, o),

@@ -11,6 +11,7 @@ import type { ServicePlan } from '../model/service-plan.js'
 import { hasProtoKey, mapOf, protoKeyWords } from '../model/validate.js'
 import { type PassphraseKey, passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
 import { withoutMarks } from '../wire/known-fields.js'
+import { type HttpVerbs, httpSchemas } from './http-control.js'
 import { type ImageVerbs, imageSchemas } from './image-control.js'
 import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
 import type { ServiceVersion } from './rollout-types.js'
@@ -37,7 +38,7 @@ import type {
 } from './types.js'
 
 /** verb → [parameters, result]. */
-export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs {
+export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs, HttpVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
   /** Returns the new join string. Existing members are not affected. */
@@ -187,6 +188,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'images.credentials',
   'builds.read',
   'registries.list',
+  'routes.why',
   'volumes.list',
   'volumes.get',
   'secrets.get',
@@ -274,6 +276,7 @@ const verbSchemas = {
   'tasks.get': byRef,
   'tasks.why': byRef,
   ...imageSchemas,
+  ...httpSchemas,
   'images.pin': v.strictObject({ spec }),
   'secrets.create': newPayload,
   'secrets.get': byRef,

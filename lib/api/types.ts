@@ -13,6 +13,7 @@ import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { Coordination } from './duty-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
+import type { Hold, UrlWhy } from './http-control.js'
 import type { Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
@@ -346,6 +347,10 @@ export interface Services extends ServiceRollouts {
   scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
   /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
+  /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
+  hold(ref: string, o?: Call & { readonly forMs?: number }): Promise<Hold>
+  /** Ends a hold early. */
+  release(ref: string, o?: Call): Promise<Hold>
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
    * `Cluster.follow` does the same for several services at once.
@@ -604,6 +609,8 @@ export interface Cluster extends Topics, Coordination {
   readonly services: Services
   readonly tasks: Tasks
   readonly jobs: Jobs
+  /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
+  why(url: string, o?: Call & { readonly address?: string }): Promise<UrlWhy>
   readonly nodes: Nodes
   readonly secrets: Secrets
   readonly configs: Configs

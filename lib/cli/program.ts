@@ -7,6 +7,7 @@ import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
 import { addEventsCommand } from './commands/events.js'
+import { addWhyCommand } from './commands/http.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLabCommand } from './commands/lab.js'
 import { addLevelCommands } from './commands/level.js'
@@ -56,6 +57,7 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)
   addDutyCommands(program, act)
+  addWhyCommand(program, act)
   addVolumeCommands(program, act)
   addRegistryCommands(program, act)
   addSecurityCommands(program, act)

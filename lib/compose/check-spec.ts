@@ -42,6 +42,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['mode.job.parallel', 'deploy.x-skein-parallel'],
   ['mode.schedule', 'deploy.x-skein-schedule'],
   ['ports', 'ports'],
+  ['routes', 'x-skein-routes'],
   ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
   ['update', 'deploy.update_config'],
   ['rollback.progressDeadlineMs', 'deploy.rollback_config.x-skein-progress-deadline'],

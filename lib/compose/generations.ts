@@ -1,4 +1,6 @@
 /** Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. */
+
+import { type Route, secretsOfRoutes } from '../model/http-route.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import { namespaceLabel } from './deploy-plan.js'
@@ -34,18 +36,25 @@ export function asGeneration<Desired extends Named>(desired: Desired, name: stri
 }
 
 /** The names of the secrets or configs that a spec uses. */
-export function namesUsed({ task }: ServiceSpec, kind: PayloadKind): readonly string[] {
-  return (task[`${kind}s`] ?? []).map(nameIn)
+export function namesUsed({ task, routes }: ServiceSpec, kind: PayloadKind): readonly string[] {
+  return (task[`${kind}s`] ?? []).map(nameIn).concat(kind === 'secret' ? secretsOfRoutes(routes) : [])
 }
 
 /** Points a spec at other generations. The tasks find the files at the same paths as before. */
-export function withGenerations(spec: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
+export function withGenerations(given: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
+  const routes = kind === 'secret' ? given.routes?.map((route) => withCertificate(route, names)) : undefined
+  const spec = routes === undefined ? given : { ...given, routes }
   const uses = spec.task[`${kind}s`]?.map((use) => {
     const first = nameIn(use)
     const name = names.get(first) ?? first
     return name === first ? use : { [kind]: name, target: first, ...(typeof use !== 'string' && { ...use, [kind]: name }) }
   })
   return uses === undefined ? spec : { ...spec, task: { ...spec.task, [`${kind}s`]: uses } }
+}
+
+function withCertificate(route: Route, names: ReadonlyMap<string, string>): Route {
+  const [secret, keySecret] = secretsOfRoutes([route]).map((name) => names.get(name) ?? name)
+  return secret === undefined ? route : { ...route, tls: { secret, ...(keySecret !== undefined && { keySecret }) } }
 }
 
 function nameIn(use: string | { readonly secret: string } | { readonly config: string }): string {

@@ -46,7 +46,7 @@ function readTest(field: Field, findings: Findings): readonly string[] | 'none' 
 }
 
 /** A number, or the name of one of the service's ports. */
-function readPort(field: Field, findings: Findings): number | string | undefined {
+export function readPort(field: Field, findings: Findings): number | string | undefined {
   const text = readScalar(field, findings)
   return text !== undefined && /^\d+$/.test(text) ? Number(text) : text
 }

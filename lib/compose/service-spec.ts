@@ -14,6 +14,7 @@ import { defined, fieldAt, unlessEmpty } from './readers.js'
 import type { Relations } from './relations.js'
 import type { FileContext, FileService } from './service.js'
 import { entryOf } from './source.js'
+import { traefikRoutes } from './traefik.js'
 import { lastPerTarget } from './volumes.js'
 
 /** Docker's label for the image as the file names it. */
@@ -53,6 +54,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       placement: deploy.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
       ports: portsOf(service, task, findings),
+      routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, findings)),
       update: unlessEmpty(deploy.update_config),
       rollback: unlessEmpty(deploy.rollback_config),
       availability: minRunning === undefined ? undefined : { minRunning },

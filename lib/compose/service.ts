@@ -13,6 +13,7 @@ import { type PayloadNames, usesOf } from './payloads.js'
 import { readPorts, readProcessPorts } from './ports.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from './readers.js'
 import { readDependencies } from './relations.js'
+import { routesReader } from './routes.js'
 import type { Reading } from './services.js'
 import { entryOf, isNothing, type Source } from './source.js'
 import type { StackVolumes } from './volumes.js'
@@ -111,6 +112,7 @@ function commonKeys(driver: string, { stack, lines, secrets, configs, networks }
     stop_grace_period: readDuration,
     deploy: deployReader(driver),
     'x-skein-driver': readText,
+    'x-skein-routes': routesReader(secrets),
     'x-skein-self-fence-after': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
   } satisfies Record<string, Reader<unknown>>

@@ -8,7 +8,9 @@ import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-rout
 import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'
+import { pemOf } from '../store/http-routes.js'
 import type { View } from '../store/view.js'
+import type { OpenSecret } from './assignments.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
@@ -19,6 +21,11 @@ export class RouteSource {
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
+  readonly #open: OpenSecret
+
+  constructor(open: OpenSecret = () => undefined) {
+    this.#open = open
+  }
 
   begin(view: View): void {
     for (const { id } of view.services()) this.#readService(view, id)
@@ -74,7 +81,8 @@ export class RouteSource {
 
   #readService(view: View, id: string): void {
     const wasRouted = this.#services.has(id)
-    this.#set(this.#services, id, serviceRouteOf(view, id))
+    const route = serviceRouteOf(view, id)
+    this.#set(this.#services, id, route && { ...route, ...httpOf(view, id, this.#open) })
     if (wasRouted !== this.#services.has(id)) for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
@@ -105,6 +113,17 @@ function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
 function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<ServiceRoute, 'stack' | 'aliases'> {
   const [stack, aliases] = [labels[stackLabel], task.container?.aliases]
   return { ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }), ...(aliases && { aliases }) }
+}
+
+function httpOf(view: View, id: string, open: OpenSecret): Pick<ServiceRoute, 'routes' | 'certificates'> {
+  const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
+  if (routes === undefined) return {}
+  const hostsByPem = new Map<string, readonly string[]>()
+  for (const route of routes) {
+    const pem = pemOf(view, route, open)
+    if (pem !== undefined) hostsByPem.set(pem, [...(hostsByPem.get(pem) ?? []), route.host])
+  }
+  return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })) }
 }
 
 function taskRouteOf(view: View, task: Task): TaskRoute | undefined {

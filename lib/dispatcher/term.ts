@@ -96,7 +96,7 @@ export class Term {
   /** Descriptions whose driver status waits for level 3, by node. */
   readonly #withheld = new Map<string, { readonly session: string; readonly description: NodeDescription }>()
   readonly #ending = new AbortController()
-  readonly #routes = new RouteSource()
+  readonly #routes = new RouteSource((id) => this.#world.openSecret?.(id))
   #cancelRoutes: (() => void) | undefined
   #followsPorts = false
   #cleanups: (() => void)[] = []

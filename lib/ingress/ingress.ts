@@ -1,6 +1,7 @@
 /** The peer's side of the ingress: holds the routes and the local tasks, and keeps a proxy running while one is needed. */
 
 import type { TaskTraffic } from '../agent/index.js'
+import type { ProxyAnswer, ProxyRequest } from '../api/http-control.js'
 import type { AssignedTask } from '../api/session.js'
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
@@ -9,6 +10,7 @@ import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import { RouteTable } from '../discovery/route-table.js'
 import type { Unit } from '../drivers/driver.js'
+import type { HttpPorts } from '../model/http-route.js'
 import { drainMs, hasOwnAddress, isReachable } from '../model/port.js'
 import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
 import type { LinkPool } from '../overlay/transport/index.js'
@@ -25,7 +27,12 @@ export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   readonly identity: ProxyIdentity
   /** The host:port that this peer advertises. */
   address(): string
-  readonly options: { readonly publishAddress: string | undefined; readonly trustedNetwork: boolean; readonly logger: Logger }
+  readonly options: {
+    readonly publishAddress: string | undefined
+    readonly httpPorts: HttpPorts
+    readonly trustedNetwork: boolean
+    readonly logger: Logger
+  }
   readonly pool: LinkPool
   readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
   readonly clock: Clock
@@ -147,6 +154,12 @@ export class Ingress implements TaskTraffic {
     return this.#tickets.issue(node, request)
   }
 
+  /** Handles `agent.proxy`, which only managers may call. */
+  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    if (this.routes.services().length === 0) return { problem: 'no service has a route or a port' }
+    return await this.call('answerLeader', request)
+  }
+
   /** Ends the tunnels of nodes that were removed from the cluster. */
   remove(nodes: readonly string[]): void {
     for (const node of nodes) this.#tickets.revoke(node)
@@ -176,8 +189,8 @@ export class Ingress implements TaskTraffic {
     this.#overdue.abort()
   }
 
-  #needsProxy({ ports }: ServiceRoute): boolean {
-    return ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
+  #needsProxy({ ports, routes }: ServiceRoute): boolean {
+    return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
   }
 
   #needsProxyFor({ ports }: LocalTask): boolean {
@@ -190,6 +203,7 @@ export class Ingress implements TaskTraffic {
     this.#proxy = proxy
     this.#started.add(proxy)
     void proxy.ended.then((why) => this.#proxyEnded(proxy, why))
+    this.#send('setHttpPorts', this.#world.options.httpPorts)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
     this.#send('setRoutes', this.routes.snapshot())

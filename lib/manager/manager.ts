@@ -24,6 +24,8 @@ import { type Duty, Leadership } from './duties/leadership.js'
 import { LevelKeeper } from './duties/level-keeper.js'
 import { RootKeeper } from './duties/root-keeper.js'
 import { Engines } from './engines/engines.js'
+import { AcmeKeeper } from './http/acme-keeper.js'
+import { Proxies } from './http/proxies.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
@@ -61,7 +63,9 @@ export class Manager {
   readonly #join: JoinServer
   readonly #mesh: Mesh
   readonly #engines: Engines
+  readonly #proxies: Proxies
   readonly #firstElection: FirstElection
+  #acme: AcmeKeeper | undefined
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
   #reconciler: Reconciler | undefined
@@ -95,6 +99,7 @@ export class Manager {
     const { tickMs } = options
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
     this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
+    this.#proxies = new Proxies(() => store.view(), clock, options.askProxy)
     this.control = new ControlServer(this.#controlWorld())
     this.#join = new JoinServer({
       store,
@@ -455,6 +460,7 @@ export class Manager {
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger }),
       new ImageKeeper(this.store, clock, this.#engines),
+      this.#newAcmeKeeper(),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
@@ -518,6 +524,13 @@ export class Manager {
     }
   }
 
+  #newAcmeKeeper(): AcmeKeeper {
+    const [o, store] = [this.#o, this.store]
+    const seal = (id: string, data: Uint8Array): Uint8Array => sealSecret(id, data, o)
+    this.#acme = new AcmeKeeper({ ...o, store, proxies: this.#proxies, seal, open: secretOpener(store, o) })
+    return this.#acme
+  }
+
   #controlWorld(): ControlWorld {
     const o = this.#o
     const manager = this
@@ -525,6 +538,8 @@ export class Manager {
       clock: o.clock,
       store: this.store,
       engines: this.#engines,
+      proxies: this.#proxies,
+      acmeFailure: (host) => this.#acme?.failureOf(host),
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
       electionMs: o.electionTicks * o.tickMs,
       dial: o.dial,

@@ -1,4 +1,5 @@
 import type { ControlStreams } from '../api/control.js'
+import type { AskProxy } from '../api/http-control.js'
 import type { ManagerAddress } from '../api/session.js'
 import type { Endpoints, LogLine, NodeLoad } from '../api/types.js'
 import type { Rows, TaskRow } from '../api/worker-rows.js'
@@ -7,6 +8,7 @@ import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { DispatcherWorld, Membership } from '../dispatcher/index.js'
 import type { Access } from '../model/access.js'
+import type { AcmeOptions } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Storage } from '../storage/index.js'
@@ -68,5 +70,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   /** Reads the logs of a task on another node. */
   readonly sendToEngine: SendToEngine
   readonly remoteLogs: ControlWorld['agentLogs']
+  readonly askProxy: AskProxy
+  readonly acme: AcmeOptions | undefined
   readonly askTask?: ControlWorld['askTask']
 }

@@ -125,6 +125,8 @@ export type Op =
   | { readonly op: 'job.start'; readonly id: string; readonly specVersion: number; readonly wallMs: number }
   /** Records that the pre-deploy task of this version succeeded. */
   | { readonly op: 'service.preDeployed'; readonly id: string; readonly specVersion: number }
+  /** One of the service's routes has a new ACME certificate. */
+  | { readonly op: 'service.certified'; readonly id: string }
   /** Deletes the record of a service with very many tasks. The leader then removes the tasks in several commands. */
   | { readonly op: 'service.retire'; readonly id: string }
   /** `id` is the service's id. */

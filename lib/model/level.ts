@@ -92,6 +92,7 @@ const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'service.write': 2,
   'job.start': 3,
   'service.preDeployed': 3,
+  'service.certified': 3,
   'tasks.progress': 3,
   'registry.login': 3,
   'registry.logout': 3,

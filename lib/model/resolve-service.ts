@@ -3,6 +3,7 @@
 import { parseConstraints, parseSpread } from './constraints.js'
 import { checkContainerTask, containerSchema, fileAccessEntries, imageSchema, pidsSchema } from './container-schema.js'
 import { checkHealth, healthSchema } from './health-schema.js'
+import { secretsOfRoutes } from './http-route.js'
 import { localImageSchema } from './image.js'
 import { replicasMax } from './mode.js'
 import { checkMode, jobRestart, modeSchema, resolveMode } from './mode-schema.js'
@@ -11,6 +12,7 @@ import { defaultNetwork, type NetworkRef, networkNamesSchema } from './network.j
 import { checkOrder, orderEntries } from './order-schema.js'
 import { type FileAccess, type PayloadKind, type PayloadRef, payloadNameSchema } from './payload.js'
 import { portsSchema, resolvePorts } from './resolve-ports.js'
+import { resolveRoutes, routesSchema } from './resolve-routes.js'
 import { cpuNanosOf } from './resources.js'
 import { refuseContradictoryRollout, rolloutSchemas } from './rollout-policy.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
@@ -133,6 +135,7 @@ const specSchema = object({
   name: nameSchema,
   labels: optional(anything()), // checked once the kind of task is known
   ports: optional(portsSchema),
+  routes: optional(routesSchema),
   task: taskSchema,
   mode: optional(modeSchema),
   ...orderEntries,
@@ -177,7 +180,8 @@ export function resolveServiceSpec(
   idOf: IdFinder = (_kind, name) => name,
 ): { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec } {
   const spec = checkSpec(value)
-  const resolved = resolvePorts(fillDefaults(spec, idOf), spec.ports)
+  const resolved = resolveRoutes(resolvePorts(fillDefaults(spec, idOf), spec.ports), spec.routes)
+  for (const name of secretsOfRoutes(spec.routes)) idOf('secret', name)
   refuseWithoutCommand(resolved)
   refuseLimitBelowReserve(resolved)
   checkHealth(spec, resolved.task.ports ?? [])

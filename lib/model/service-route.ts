@@ -1,4 +1,6 @@
 /** What every node knows about the services that can be reached. The leader derives it from the committed tables. */
+
+import type { ResolvedRoute } from './http-route.js'
 import type { NetworkRef } from './network.js'
 import type { ResolvedPort } from './port.js'
 
@@ -11,6 +13,9 @@ export interface ServiceRoute {
   readonly aliases?: Readonly<Record<string, readonly string[]>>
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
+  readonly routes?: readonly ResolvedRoute[]
+  /** Each chain with its private key, and the hosts of `routes` that it serves. Nodes keep them in memory only. */
+  readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
 }
 
 /** A task that has a node and has not ended. */

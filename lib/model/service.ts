@@ -2,6 +2,7 @@
 
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
+import type { ResolvedRoute, Route } from './http-route.js'
 import type { LocalImage } from './image.js'
 import type { ResolvedMode, ServiceMode } from './mode.js'
 import type { Mount } from './mount.js'
@@ -100,6 +101,8 @@ export interface ServiceSpec {
   readonly restart?: RestartPolicy
   /** Each item is a port, or a short form of Compose such as '8080:80'. */
   readonly ports?: readonly (Port | string | number)[]
+  /** The HTTP requests that every node passes to this service. */
+  readonly routes?: readonly Route[]
   readonly update?: UpdatePolicy
   readonly rollback?: RollbackPolicy
   readonly availability?: AvailabilityBudget
@@ -110,6 +113,7 @@ export interface ResolvedServiceSpec {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
   readonly ports?: readonly ResolvedPort[]
+  readonly routes?: readonly ResolvedRoute[]
   readonly task: {
     readonly driver: string
     readonly image?: string
@@ -167,6 +171,8 @@ export interface Service {
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
+  /** The log index at which one of its routes last received an ACME certificate. */
+  readonly certifiedVersion?: number
   /** The latest rollout. Absent until the service is updated. */
   readonly rollout?: Rollout
   /** The versions that a rollback can restore, oldest first. */

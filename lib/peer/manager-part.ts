@@ -6,6 +6,7 @@ import type { AskTask } from '../api/task-access.js'
 import type { LogLine } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import type { Ingress } from '../ingress/index.js'
 import { Manager } from '../manager/index.js'
 import { levelOf } from '../model/level.js'
 import type { LinkPool } from '../overlay/transport/index.js'
@@ -21,7 +22,7 @@ import { systemRandom } from './machine/system-world.js'
 import type { PeerGossip } from './membership/peer-gossip.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { ResolvedPeerOptions } from './options.js'
-import { engineSender, managerCalls } from './rpc/manager-calls.js'
+import { engineSender, managerCalls, proxyAsker } from './rpc/manager-calls.js'
 
 export interface ManagerPartWorld {
   readonly options: ResolvedPeerOptions
@@ -43,6 +44,7 @@ export interface ManagerPartWorld {
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
   readonly askTask: AskTask
+  ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
 
@@ -101,6 +103,8 @@ export class ManagerPart {
       localLogs,
       askTask: world.askTask,
       ...managerCalls(pool),
+      askProxy: proxyAsker(pool, clock, node, world.ingress),
+      acme: options.acme,
       sendToEngine: engineSender(pool, clock, node, options.drivers),
     })
     return new ManagerPart(world, manager)

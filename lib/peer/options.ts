@@ -7,6 +7,7 @@ import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import { inlineDriver, processDriver, type RuntimeDriver } from '../drivers/index.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
+import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
@@ -40,6 +41,12 @@ export interface PeerOptions {
   readonly datagrams?: boolean
   /** The IP address on which this node opens the published ports that name no address. Default: all addresses. */
   readonly publishAddress?: string
+  /** Where this node serves HTTP routes, while there are any. 0: nowhere. Default 80. */
+  readonly httpPort?: number
+  /** The same for HTTPS. Default 443. */
+  readonly httpsPort?: number
+  /** The authority for routes with `tls: 'acme'`. Give it to every manager. */
+  readonly acme?: AcmeOptions
   /** Passes the traffic of services to other nodes without encryption, if they have this option too. Default false. */
   readonly trustedNetwork?: boolean
   /**
@@ -86,6 +93,8 @@ export interface ResolvedPeerOptions {
   readonly advertise: string | undefined
   readonly datagrams: boolean
   readonly publishAddress: string | undefined
+  readonly httpPorts: HttpPorts
+  readonly acme: AcmeOptions | undefined
   readonly trustedNetwork: boolean
   readonly name: string
   /** False if `name` was generated. */
@@ -116,6 +125,11 @@ const whole = (from: number, to: number) =>
     v.minValue(from, `expected at least ${from}`),
     v.maxValue(to, `expected at most ${to}`),
   )
+const portNumber = v.pipe(
+  v.number(),
+  v.check((port) => Number.isInteger(port) && port >= 0 && port <= 65_535, 'expected a port from 0 to 65535'),
+)
+
 const timing = v.strictObject({ tickMs: v.optional(whole(10, 1_000)), electionTicks: v.optional(whole(3, 100)) })
 const schema = v.strictObject({
   dir: v.optional(v.pipe(v.string(), v.nonEmpty('expected a path'))),
@@ -144,6 +158,14 @@ const schema = v.strictObject({
   signal: v.optional(v.instance(AbortSignal)),
   timing: v.optional(timing),
   publishAddress: v.optional(v.pipe(v.string(), v.ip('expected an IP address'))),
+  httpPort: v.optional(portNumber),
+  httpsPort: v.optional(portNumber),
+  acme: v.optional(
+    v.strictObject({
+      directory: v.pipe(v.string(), v.url('expected the URL of an ACME directory')),
+      email: v.optional(v.pipe(v.string(), v.includes('@', 'expected an email address'))),
+    }),
+  ),
   trustedNetwork: v.optional(v.boolean('expected true or false')),
 })
 
@@ -190,6 +212,8 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     // `listen: 'none'` opens no port, not even for UDP.
     datagrams: options.listen !== nowhere && (options.datagrams ?? true),
     publishAddress: options.publishAddress,
+    httpPorts: { http: options.httpPort ?? 80, https: options.httpsPort ?? 443 },
+    acme: options.acme,
     trustedNetwork: options.trustedNetwork ?? false,
     name: options.name ?? madeUpName(hostname, random),
     isNamed: options.name !== undefined,

@@ -262,6 +262,9 @@ class RunningPeer implements Peer {
   get monitoring() {
     return this.#web.monitoring
   }
+  get why() {
+    return this.#api.why
+  }
   get jobs() {
     return this.#api.jobs
   }
@@ -638,6 +641,7 @@ class RunningPeer implements Peer {
             this.#events.tell('leader', { leader, term })
           },
           unheard: () => this.#keyWork?.renew(),
+          ingress: () => started(this.#ingress, 'ingress'),
           askTask: taskAsker(this.id, () => this.#agent, this.#thePool(), this.#clock),
           localLogs: (task, request, signal) => localLogs(this.#agent, task, request, signal),
         })

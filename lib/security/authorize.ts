@@ -39,6 +39,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.tasks.get': everybody,
   'control.tasks.stats': everybody,
   'control.tasks.why': everybody,
+  'control.routes.why': everybody,
   'control.watch': everybody,
   'control.logs': everybody,
   // These two do less for a worker's key: see `restrictableVerbs`.
@@ -69,6 +70,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.services.create': operators,
   'control.services.replace': operators,
   'control.services.scale': operators,
+  'control.services.hold': operators,
   'control.services.restart': operators,
   'control.services.remove': operators,
   'control.rollouts.rollback': operators,
@@ -136,6 +138,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   // Between managers, and from managers to workers.
   'agent.engine': managers,
   'agent.logs': managers,
+  'agent.proxy': managers,
   'agent.task': managers,
   'raft.snapshot': managers,
 }

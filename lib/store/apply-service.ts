@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import { remembered } from '../model/ensure.js'
+import { secretsOfRoutes } from '../model/http-route.js'
 import type { PayloadKind } from '../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../model/resolve-service.js'
 import type { RollbackCause } from '../model/rollout.js'
@@ -63,13 +64,14 @@ export function writeService(draft: Draft, op: OpOf<'service.write'>): void {
 }
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
-function refuseMissing({ tables }: Draft, { task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
+function refuseMissing({ tables }: Draft, { routes, task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
   const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
     new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none any more; create it before the service that uses it`, {
       kind,
       ref,
     })
   for (const { id, target } of secrets) if (tables.secret(id) === undefined) throw missing('secret', target)
+  for (const name of secretsOfRoutes(routes)) if (tables.secretByName(name) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
   for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
 }

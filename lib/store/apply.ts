@@ -38,6 +38,7 @@ import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, re
 import { adoptVolume, forgetVolume } from './apply-volume.js'
 import type { Change } from './changes.js'
 import { Draft } from './draft.js'
+import { markCertified } from './http-routes.js'
 import { recordEvents } from './record-events.js'
 import { requestsKept, type Tables } from './tables.js'
 
@@ -63,6 +64,7 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'service.update': updateService,
   'service.restart': restartService,
   'service.write': writeService,
+  'service.certified': markCertified,
   'service.preDeployed': markPreDeployed,
   'job.start': startJob,
   'service.remove': removeService,

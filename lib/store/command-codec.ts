@@ -156,6 +156,7 @@ const opReader = tagged('op', {
   }),
   'service.remove': object({ id: string }),
   'job.start': object({ id: string, specVersion: natural, wallMs: number }),
+  'service.certified': object({ id: string }),
   'service.preDeployed': object({ id: string, specVersion: natural }),
   'service.retire': object({ id: string }),
   'rollout.step': object({ id: string, step: rolloutStep }),

@@ -1,5 +1,6 @@
 /** Gives each published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
 import { SkeinError } from '../base/errors.js'
+import { refuseTakenRoutes } from './http-routes.js'
 import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../model/port.js'
 import { ingressClaims, withPorts } from '../model/resolve-ports.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -18,10 +19,11 @@ interface Holder extends PortClaim {
 
 /**
  * Returns the spec with a free port in place of each `published: 0`. A service keeps such ports across updates.
- * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE naming the service that has the port
+ * @throws {SkeinError} ERR_SKEIN_PORT_IN_USE naming the service that has the port, or one of the routes
  */
 export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
+  refuseTakenRoutes(view, id, spec)
   const holders = holdersExcept(view, id)
   const own = holdersOf(spec)
   for (const claim of own) refuseTaken(claim, holders.get(claim.port) ?? [])

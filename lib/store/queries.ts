@@ -1,6 +1,7 @@
 /** Resolves a user's reference (a name, an id or an id prefix) to an object. Pure. */
 import { SkeinError } from '../base/errors.js'
 import type { Config } from '../model/config.js'
+import { secretsOfRoutes } from '../model/http-route.js'
 import type { Network } from '../model/network.js'
 import type { Node } from '../model/node.js'
 import type { PayloadKind } from '../model/payload.js'
@@ -47,8 +48,10 @@ export function resolveConfig(view: View, ref: string): Config {
 
 /** Services whose present spec gives this secret or config to its tasks, or puts them on this network. */
 export function servicesUsing(view: View, kind: PayloadKind | 'network', id: string): readonly Service[] {
-  return [...view.services()].filter((service) =>
-    view.spec(service.id, service.specVersion)?.task[`${kind}s`].some((used) => used.id === id),
+  return [...view.services()].filter(
+    (service) =>
+      view.spec(service.id, service.specVersion)?.task[`${kind}s`].some((used) => used.id === id) ||
+      (kind === 'secret' && secretsOfRoutes(service.spec.routes).some((name) => view.secretByName(name)?.id === id)),
   )
 }
 

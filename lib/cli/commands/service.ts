@@ -11,6 +11,7 @@ import { type Awaited, followAll, throwFirstFailure } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
 import type { Surroundings } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
+import { addHoldCommands } from './http.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
 import { rollBack } from './rollout.js'
@@ -45,6 +46,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
     .addHelpText('after', replaceHelp)
     .action(act(updateService))
   addServiceRun(service, act)
+  addHoldCommands(service, act)
   add('ls', 'list the services').action(act(list))
   add('ps <service>', 'list its tasks, newest attempt first').action(act(ps))
   add('inspect <service>', 'everything about one service, as JSON').action(act(inspect))

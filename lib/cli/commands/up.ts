@@ -26,6 +26,10 @@ interface UpOptions extends EngineFlags {
   readonly managers?: number
   readonly datagrams: boolean
   readonly publishAddress?: string
+  readonly httpPort?: number
+  readonly httpsPort?: number
+  readonly acmeDirectory?: string
+  readonly acmeEmail?: string
   readonly trustedNetwork?: true
   readonly expect?: number
   readonly invite?: boolean
@@ -50,6 +54,10 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .addOption(new Option('--availability <state>', 'for tasks (default active)').choices(['active', 'pause', 'drain']))
     .option('--managers <number>', 'voters to keep among the managers, the others are spare (default: all vote)', count)
     .option('--publish-address <ip>', 'where it opens published ports (default: all addresses)')
+    .option('--http-port <port>', 'where it serves HTTP routes; 0 for nowhere (default 80)', count)
+    .option('--https-port <port>', 'the same for HTTPS (default 443)', count)
+    .option('--acme-directory <url>', 'order certificates from this authority, and accept its terms')
+    .option('--acme-email <address>', 'the contact for that authority')
     .option('--trusted-network', 'do not encrypt the traffic of services to nodes with the same flag')
     .option('--no-datagrams', 'links only, no UDP on the port it listens on')
     .option('--invite', 'print the join strings even without a terminal; anyone who reads that output can join')
@@ -145,6 +153,11 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.expect === undefined ? {} : { expect: options.expect }),
     ...(options.managers === undefined ? {} : { managers: options.managers }),
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
+    ...(options.httpPort !== undefined && { httpPort: options.httpPort }),
+    ...(options.httpsPort !== undefined && { httpsPort: options.httpsPort }),
+    ...((options.acmeDirectory ?? options.acmeEmail) !== undefined && {
+      acme: { directory: options.acmeDirectory ?? '', email: options.acmeEmail },
+    }),
     ...(options.trustedNetwork && { trustedNetwork: true }),
     ...(options.keepTasks && { keepTasks: true }),
     ...(options.datagrams ? {} : { datagrams: false }),

@@ -1,9 +1,10 @@
 /** The flags for images, mounts, ports and containers. Their names are those of `docker service create`. */
 import { InvalidArgumentError } from 'commander'
+import type { Route } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
 import { integer, pairOf } from '../flags.js'
-import { mountIn, mountText, portName, portsIn, portText } from './long-flags.js'
+import { mountIn, mountText, portName, portsIn, portText, routeIn, routeName, routeText } from './long-flags.js'
 import {
   asCommand,
   asCount,
@@ -37,6 +38,14 @@ export const portSetting: Setting = list(
     removedBy: 'target',
   },
 )
+
+export const routeSetting: Setting = list('route <route>', 'routes', 'as example.com/api, or host=example.com,port=80,tls=acme', {
+  parse: routeIn,
+  nameOf: (item) => routeName(item as Route),
+  nameIn: (text) => routeName(routeIn(text)),
+  show: (item) => routeText(item as Route),
+  removedBy: 'route',
+})
 
 export const containerSettings: readonly Setting[] = [
   value('image <image>', 'task.image', 'run a container of this image', { ...asText, clears: ['task.localImage'] }),

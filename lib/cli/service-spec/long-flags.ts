@@ -1,6 +1,7 @@
-/** Parses `--publish` and `--mount`, in Docker's short forms and as lists of `key=value`. */
+/** Parses `--publish`, `--route` and `--mount`, in Docker's short forms and as lists of `key=value`. */
 import { InvalidArgumentError } from 'commander'
 import { hostPath, parseVolume, propagations } from '../../compose/mount-text.js'
+import { type Route, shortRoute } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
 import { parsePorts } from '../../model/short-ports.js'
@@ -28,6 +29,18 @@ const portKeys: Keys = {
   balance: field('balance'),
 }
 
+const routeKeys: Keys = {
+  host: field('host'),
+  path: field('path'),
+  port: field('port', (text) => (/^\d+$/.test(text) ? Number(text) : text)),
+  'strip-path': field('stripPath', isOn),
+  tls: field('tls'),
+  secret: (secret, { tls }) => ({ tls: { ...(tls as Fields), secret } }),
+  'key-secret': (keySecret, { tls }) => ({ tls: { ...(tls as Fields), keySecret } }),
+  redirect: field('redirect', isOn),
+  'max-body': field('bodyBytesMax', memoryBytes),
+}
+
 const mountKeys: Keys = {
   type: field('type'),
   source: field('source'),
@@ -44,6 +57,19 @@ const mountKeys: Keys = {
   'volume-opt': entry('driverOptions'),
   'tmpfs-size': field('sizeBytes', memoryBytes),
   'tmpfs-mode': field('mode', fileMode),
+}
+
+export function routeIn(text: string): Route {
+  return text.includes('=') ? fieldsIn(text, routeKeys) : shortRoute(text)
+}
+
+export function routeName({ host = '*', path = '/' }: Route): string {
+  return host + path
+}
+
+export function routeText(route: Route): string {
+  const { host: _host, path: _path, ...settings } = route
+  return [routeName(route), ...Object.entries(settings).map(([key, value]) => `${key}=${JSON.stringify(value)}`)].join(' ')
 }
 
 /** The ports of a flag, or of an item of a spec. */

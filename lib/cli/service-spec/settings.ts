@@ -8,7 +8,7 @@
 import { resolve } from 'node:path'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
 import { pairOf, spreadOf } from '../flags.js'
-import { containerSettings, portSetting } from './container-settings.js'
+import { containerSettings, portSetting, routeSetting } from './container-settings.js'
 import { configUse, secretUse } from './payload-flag.js'
 import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
 import {
@@ -254,6 +254,7 @@ export const settings: readonly Setting[] = [
     none: [''],
   },
   portSetting,
+  routeSetting,
   ...inGroup('Containers:', containerSettings),
   ...inGroup('Health:', healthSettings),
   ...inGroup('Rollouts:', rolloutSettings),

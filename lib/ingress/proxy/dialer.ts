@@ -3,16 +3,20 @@ import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
 import { type Balancer, type Choice, findPort, type PortRef, type RouteTable } from '../../discovery/index.js'
+import { holdMsMax } from '../../model/http-route.js'
 import type { ServiceRoute, TaskRoute } from '../../model/service-route.js'
 import type { Notice } from '../tunnel/tunnel.js'
 import type { Tunnels } from '../tunnel/tunnels.js'
 import type { Counters } from './context.js'
+import { Holds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
 
 export interface Destination extends Choice {
   readonly port: PortRef
   /** Connect to this task only, by id. */
   readonly task?: string | undefined
+  /** Offers an idle connection from an earlier `dial` to the chosen task. */
+  reuse?(task: string): Duplex | undefined
 }
 
 export interface Connected {
@@ -49,6 +53,7 @@ export function destinationAt({ id, ports }: ServiceRoute, port: PortRef): Desti
 }
 
 export class Dialer {
+  readonly holds = new Holds()
   readonly #world: DialerWorld
   readonly #observers = new Set<(task: string) => void>()
 
@@ -66,6 +71,10 @@ export class Dialer {
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
     const { routes, counters } = this.#world
+    if (this.holds.has(to.service)) {
+      counters.add('held')
+      await this.holds.wait(to.service, holdMsMax)
+    }
     const beganMs = performance.now()
     let tried: Set<string> | undefined
     let why = 'no task is ready'
@@ -78,7 +87,7 @@ export class Dialer {
         continue
       }
       try {
-        return { task: task.id, stream: await this.#openCounted(task, to.port) }
+        return { task: task.id, stream: to.reuse?.(task.id) ?? (await this.#openCounted(task, to.port)) }
       } catch (error) {
         why = messageOf(error)
         tried = (tried ?? new Set<string>()).add(task.id)

@@ -2,13 +2,17 @@
 
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
+import type { ProxyAnswer, ProxyRequest } from '../../api/http-control.js'
 import { Balancer, RouteTable } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
+import type { HttpPorts } from '../../model/http-route.js'
 import type { RouteUpdate } from '../../model/service-route.js'
 import type { Gateway } from '../apps/gateway-protocol.js'
 import type { LocalAddress } from '../apps/local-addresses.js'
 import { LoopbackPorts } from '../apps/loopback-ports.js'
 import type { Call } from '../channel.js'
+import { HttpRoutes } from '../http/http-routes.js'
+import { answerLeader } from '../http/leader-requests.js'
 import { VirtualNetworks } from '../names/virtual-networks.js'
 import type { Surroundings } from '../surroundings.js'
 import type { Ticket } from '../tickets.js'
@@ -41,6 +45,7 @@ export interface PeerCalls {
 export class NodeProxy {
   readonly #peer: Call<PeerCalls>
   readonly #context: ProxyContext
+  readonly #http: HttpRoutes
   readonly #tunnels: Tunnels
   readonly #published: PublishedPorts
   readonly #virtual: VirtualNetworks
@@ -76,7 +81,8 @@ export class NodeProxy {
     this.#published = new PublishedPorts(this.#context)
     this.#virtual = new VirtualNetworks(this.#context)
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
-    this.#parts = [this.#published, this.#virtual, this.#loopback]
+    this.#http = new HttpRoutes(this.#context)
+    this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]
   }
 
   setRoutes(update: RouteUpdate): void {
@@ -127,6 +133,14 @@ export class NodeProxy {
     // Node keeps reading from a socket that it has handed over, until the receipt arrives. One round trip later it has stopped.
     await this.#peer('report', this.#metrics())
     await this.#tunnels.accept(node, ticket, socket)
+  }
+
+  setHttpPorts(ports: HttpPorts): void {
+    this.#http.ports = ports
+  }
+
+  answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    return answerLeader(this.#context, this.#http, request)
   }
 
   dismiss(nodes: readonly string[]): void {

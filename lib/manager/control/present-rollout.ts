@@ -1,6 +1,7 @@
 /** Rollouts and kept versions as the public API shows them. Pure. */
 import type { Rollout, ServiceVersion } from '../../api/rollout-types.js'
 import type { Service } from '../../api/types.js'
+import { secretsOfRoutes } from '../../model/http-route.js'
 import type { Rollout as RolloutRecord } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import type { View } from '../../store/view.js'
@@ -43,12 +44,12 @@ export function presentVersions(view: View, { id, spec, specVersion, kept = [] }
   return [{ specVersion, isCurrent: true, ...needsOf(spec) }, ...earlier.reverse()]
 }
 
-function needsOf({ task }: ServiceSpec): Pick<ServiceVersion, 'image' | 'command' | 'secrets' | 'configs'> {
+function needsOf({ task, routes }: ServiceSpec): Pick<ServiceVersion, 'image' | 'command' | 'secrets' | 'configs'> {
   const { image, command = [], secrets = [], configs = [] } = task
   return {
     ...(image !== undefined && { image }),
     command,
-    secrets: secrets.map((use) => (typeof use === 'string' ? use : use.secret)),
+    secrets: secrets.map((use) => (typeof use === 'string' ? use : use.secret)).concat(secretsOfRoutes(routes)),
     configs: configs.map((use) => (typeof use === 'string' ? use : use.config)),
   }
 }

@@ -5,6 +5,7 @@ import { prepareSpec } from '../engines/prepare-spec.js'
 import { clusterVerbs } from './cluster-verbs.js'
 import { ensureVerb } from './ensure-verb.js'
 import { eventVerbs } from './event-verbs.js'
+import { httpVerbs } from './http-verbs.js'
 import { imageVerbs } from './image-verbs.js'
 import { kvVerbs } from './kv-verbs.js'
 import { leaseVerbs } from './lease-verbs.js'
@@ -46,6 +47,7 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     ...servicesOver(submit),
     ...ensureVerb(world, submit, servicesOver),
     ...topicVerbs(world),
+    ...httpVerbs(world),
     ...eventVerbs(view),
     ...leaseVerbs(world, { submit }),
     ...rolloutVerbs(world, { submit, once }),

@@ -10,6 +10,7 @@ import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
+import type { Proxies } from '../http/proxies.js'
 import type { LeaseWorld } from './lease-verbs.js'
 import type { LiveFacts } from './present.js'
 
@@ -17,6 +18,9 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
   readonly engines: Engines
+  readonly proxies: Proxies
+  /** Why the last ACME order for the host failed. Only the leader knows. */
+  acmeFailure(host: string): string | undefined
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status

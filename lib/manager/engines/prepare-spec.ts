@@ -1,10 +1,12 @@
-/** Before a spec is stored: pins its image, and finds the volumes that an engine has already. */
+/** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
 import type { CallHead } from '../../api/control.js'
 import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { boundVolumesOf } from '../../model/volume.js'
 import type { View } from '../../store/view.js'
+import type { ControlWorld } from '../control/world.js'
+import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
 import { type Engines, lookUpMs } from './engines.js'
 import { type ImageWorld, pinImage } from './pin-image.js'
 
@@ -14,8 +16,14 @@ export interface PreparedSpec {
   readonly adopted: readonly Op[]
 }
 
-export async function prepareSpec(world: ImageWorld, service: string, given: ServiceSpec, head: CallHead): Promise<PreparedSpec> {
+export async function prepareSpec(
+  world: ImageWorld & Pick<ControlWorld, 'clock'>,
+  service: string,
+  given: ServiceSpec,
+  head: CallHead,
+): Promise<PreparedSpec> {
   const view = world.store.view()
+  if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given)
   // A retried request must get its first outcome, even if the registry has gone since.
   if (given.task.image === undefined || view.outcomeOf(head.requestId) !== undefined) return { spec: given, adopted: [] }
   const [spec, adopted] = await Promise.all([

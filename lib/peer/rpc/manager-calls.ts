@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
+import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -57,6 +58,14 @@ export function engineSender(
     if (to === self) return await callEngine(drivers, request, signal)
     await linked(pool, clock, to, signal)
     return await pool.call(to, 'agent.engine', request, { deadlineMs, signal })
+  }
+}
+
+export function proxyAsker(pool: LinkPool, clock: Clock, self: string, ingress: () => Ingress): ManagerOptions['askProxy'] {
+  return async (to, request, signal) => {
+    if (to === self) return await ingress().answerLeader(request)
+    await linked(pool, clock, to, signal)
+    return await pool.call(to, 'agent.proxy', request, { signal })
   }
 }
 

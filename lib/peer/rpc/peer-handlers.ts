@@ -5,6 +5,7 @@ import type { Agent } from '../../agent/index.js'
 import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
 import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
 import { readParams, readStreamParams, streamVerbs, unknownOutcome, verbs } from '../../api/control.js'
+import type { ProxyRequest } from '../../api/http-control.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../api/join.js'
 import type { ManagerAddress } from '../../api/session.js'
 import { restrictableVerbs } from '../../api/state-verbs.js'
@@ -122,6 +123,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   )
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
+  handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
   handlers.set('agent.task', taskHandler(world.agent))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)

@@ -1,0 +1,60 @@
+/** The verbs about HTTP routes, and the requests that the leader sends to the proxies for them. */
+import * as v from 'valibot'
+import { holdMsMax } from '../model/http-route.js'
+import type { TaskPort } from '../model/port.js'
+
+export interface Hold {
+  /** The service's name. */
+  readonly service: string
+  /** The names of the live nodes that did not confirm. */
+  readonly unconfirmed: readonly string[]
+}
+
+export interface PathStep {
+  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'healthy task' | 'port'
+  readonly state: 'ok' | 'warning' | 'broken'
+  readonly text: string
+}
+
+/** The path of a request, from the name in its URL to the port of a task. */
+export interface UrlWhy {
+  readonly url: string
+  readonly steps: readonly PathStep[]
+  /** The first broken step. Absent if the URL should answer. */
+  readonly broken?: PathStep
+}
+
+export interface HttpVerbs {
+  /** A `forMs` of 0 ends the hold. */
+  'services.hold': [{ readonly ref: string; readonly forMs: number }, Hold]
+  /** `addresses` are those of the URL's host, as the caller resolves it. */
+  'routes.why': [{ readonly url: string; readonly addresses: readonly string[] }, UrlWhy]
+}
+
+const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
+const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
+
+/** @internal */
+export const httpSchemas = {
+  'services.hold': v.strictObject({
+    ref: short,
+    forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
+  }),
+  'routes.why': v.strictObject({ url: v.string(), addresses: v.pipe(v.array(short), v.maxLength(256)) }),
+} as const
+
+export type ProxyRequest =
+  | { readonly type: 'hold'; readonly service: string; readonly forMs: number }
+  | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
+  /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
+  | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
+  /** Asks whether a local task accepts connections. */
+  | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
+
+export interface ProxyAnswer {
+  readonly problem?: string | undefined
+  /** The node's addresses at which the listener is reached. */
+  readonly addresses?: readonly string[] | undefined
+}
+
+export type AskProxy = (node: string, request: ProxyRequest, signal: AbortSignal) => Promise<unknown>

@@ -1,0 +1,39 @@
+/** Reads `x-skein-routes:` of a service. */
+import { type Route, shortRoute } from '../model/http-route.js'
+import { readFlag, readMemory, readText } from './fields.js'
+import { readPort } from './health.js'
+import { refuse } from './notes.js'
+import type { PayloadNames } from './payloads.js'
+import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from './readers.js'
+
+export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
+  const readKeys = mapOf({
+    host: readText,
+    path: readText,
+    port: readPort,
+    strip_path: readFlag,
+    tls: tlsReader(secrets),
+    redirect: readFlag,
+    max_body: readMemory,
+  })
+  return listOf((field, findings): Route => {
+    if (field.source.kind === 'scalar') return shortRoute(field.source.text)
+    const { strip_path: stripPath, max_body: bodyBytesMax, ...rest } = readKeys(field, findings)
+    return { ...rest, ...defined({ stripPath, bodyBytesMax }) }
+  }, 'a list of routes')
+}
+
+function tlsReader(secrets: PayloadNames): Reader<Route['tls']> {
+  const readSecret: Reader<string> = (field, findings) => {
+    const key = readText(field, findings)
+    return key && (secrets.get(key) ?? refuse(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
+  }
+  return (field, findings) => {
+    if (field.source.kind === 'scalar') return choiceOf('acme')(field, findings)
+    const before = findings.problems.length
+    const { secret, key_secret: keySecret } = mapOf({ secret: readSecret, key_secret: readSecret })(field, findings)
+    if (secret !== undefined) return { secret, ...defined({ keySecret }) }
+    if (findings.problems.length > before) return undefined
+    return refuse(fieldAt(field, 'secret'), 'missing; name the secret that holds the certificate', findings)
+  }
+}

@@ -1,0 +1,35 @@
+/** The verbs that ask the nodes' proxies. They write nothing to the log. */
+import type { HttpVerbs } from '../../api/http-control.js'
+import { targetOf } from '../../api/url-target.js'
+import { SkeinError } from '../../base/errors.js'
+import { isReachable } from '../../model/port.js'
+import { type Task, taskId } from '../../model/task.js'
+import { resolveService } from '../../store/index.js'
+import { certificateWorld } from '../http/certificates.js'
+import { taskVerbs } from './task-verbs.js'
+import type { ControlWorld } from './world.js'
+import type { Handlers } from './writer.js'
+
+export function httpVerbs(world: ControlWorld): Handlers<keyof HttpVerbs> {
+  const { store, proxies, acmeFailure } = world
+  const tasks = taskVerbs(() => store.view(), world)
+  return {
+    'services.hold': async ({ ref, forMs }) => {
+      const { id, spec, specVersion } = resolveService(store.view(), ref)
+      if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
+        const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'hold' })
+      }
+      const answers = await proxies.askAll({ type: 'hold', service: id, forMs })
+      const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
+      return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
+    },
+    'routes.why': async ({ url, addresses }, head) => {
+      const { walkUrl } = await import('../http/walk-url.js')
+      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, head)).text
+      const steps = await walkUrl({ ...certificateWorld(world), proxies, acmeFailure, explain }, targetOf(url), addresses)
+      const broken = steps.find(({ state }) => state === 'broken')
+      return { url, steps, ...(broken && { broken }) }
+    },
+  }
+}

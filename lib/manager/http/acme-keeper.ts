@@ -1,0 +1,153 @@
+import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import type { Op } from '../../model/command.js'
+import { type AcmeOptions, acmeSecretName } from '../../model/http-route.js'
+import { allRoutes } from '../../store/http-routes.js'
+import type { Store } from '../../store/store.js'
+import type { Duty } from '../duties/leadership.js'
+import { newKey, orderCertificate } from './acme-order.js'
+import { renewalMs } from './certificates.js'
+import { listProblems, type Proxies } from './proxies.js'
+
+export interface AcmeWorld {
+  readonly acme?: AcmeOptions | undefined
+  readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
+  readonly proxies: Proxies
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  seal(id: string, data: Uint8Array): Uint8Array
+  open(id: string): Uint8Array | undefined
+}
+
+const hourMs = 3_600_000
+/** Pauses after failed orders, then an hour each. Public authorities allow only a few failed validations per name and hour. */
+const retriesMs = [15_000, 120_000, 600_000, 1_800_000]
+const orderMs = 120_000
+const pollMs = 1_000
+/** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
+const patientRounds = 5
+const directoryLabel = 'skein.acme-directory'
+
+/** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
+export class AcmeKeeper implements Duty {
+  readonly name = 'acme'
+  readonly #world: AcmeWorld
+  readonly #stopping = new AbortController()
+  readonly #failures = new Map<string, { readonly count: number; readonly why: string; readonly retryAtMs: number }>()
+  #cancel: (() => void) | undefined
+  #unsubscribe: (() => void) | undefined
+  #work: Promise<void> = Promise.resolve()
+
+  constructor(world: AcmeWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#world.store.onChange((changes) => {
+      if (changes.some((each) => each.kind === 'service' && each.type === 'set' && each.object.spec.routes)) this.#schedule(0)
+    })
+    if (this.#hosts().length > 0) this.#schedule(0)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#unsubscribe?.()
+    this.#cancel?.()
+    await this.#work
+  }
+
+  /** Why the last order for the host failed. */
+  failureOf(host: string): string | undefined {
+    return this.#failures.get(host)?.why
+  }
+
+  #schedule(afterMs: number): void {
+    this.#cancel?.()
+    if (this.#stopping.signal.aborted) return
+    this.#cancel = this.#world.clock.after(afterMs, () => {
+      this.#work = this.#work.then(() => this.#round())
+    })
+  }
+
+  async #round(): Promise<void> {
+    const { clock } = this.#world
+    const hosts = new Set(this.#hosts())
+    for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
+    for (const host of hosts) if (!this.#stopping.signal.aborted && this.#dueMs(host) <= clock.wallMs()) await this.#renew(host)
+    const waitMs = this.#hosts().reduce((least, host) => Math.min(least, this.#dueMs(host) - clock.wallMs()), hourMs)
+    this.#schedule(Math.max(pollMs, waitMs))
+  }
+
+  #hosts(): readonly string[] {
+    return allRoutes(this.#world.store.view()).flatMap(({ tls, host }) => (tls === 'acme' ? [host] : []))
+  }
+
+  #dueMs(host: string): number {
+    return this.#failures.get(host)?.retryAtMs ?? renewalMs(this.#read(host))
+  }
+
+  async #renew(host: string): Promise<void> {
+    const { clock, logger } = this.#world
+    const overdue = new AbortController()
+    const cancel = clock.after(orderMs, () => overdue.abort())
+    const signal = AbortSignal.any([overdue.signal, this.#stopping.signal])
+    try {
+      const pem = await abortable(this.#order(host, signal), signal, 'order')
+      await this.#write(host, pem)
+      if (renewalMs(pem) <= clock.wallMs()) throw new Error('the new certificate is due for renewal already; check the clock')
+      this.#failures.delete(host)
+      logger.info({ host }, 'received a certificate')
+    } catch (error) {
+      const count = this.#failures.get(host)?.count ?? 0
+      const why = overdue.signal.aborted ? `the order took longer than ${orderMs / 1000} s` : messageOf(error)
+      this.#failures.set(host, { count: count + 1, why, retryAtMs: clock.wallMs() + (retriesMs[count] ?? hourMs) })
+      if (!this.#stopping.signal.aborted) logger.warn({ host, error: why }, 'could not get a certificate')
+    } finally {
+      cancel()
+    }
+  }
+
+  async #order(host: string, signal: AbortSignal): Promise<string> {
+    const { acme, clock, proxies } = this.#world
+    if (acme === undefined) throw new Error('no authority is set; start every manager with --acme-directory, or the option acme')
+    const stored = this.#read(acme.directory)
+    const accountKey = stored ?? newKey()
+    if (stored === undefined) await this.#write(acme.directory, accountKey)
+    const wait = (): Promise<void> => pause(clock, pollMs, signal).then(() => signal.throwIfAborted())
+    // The authority may ask any node, and a node may not have received the route yet.
+    const publish = async (token: string, answer: string): Promise<void> => {
+      signal.throwIfAborted()
+      for (let round = 1; ; round++, await wait()) {
+        const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
+        if (answers.every(({ node, problem }) => problem === undefined || node.state === 'down')) return
+        if (round < patientRounds) continue
+        if (answers.some(({ problem }) => problem === undefined)) return
+        throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
+      }
+    }
+    return await orderCertificate(host, { ...acme, accountKey, publish, pause: wait })
+  }
+
+  #read(subject: string): string | undefined {
+    const secret = this.#world.store.view().secretByName(acmeSecretName(subject))
+    const value = secret && this.#world.open(secret.id)
+    return value && new TextDecoder().decode(value)
+  }
+
+  async #write(subject: string, pem: string): Promise<void> {
+    const { store, random, seal, acme } = this.#world
+    const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [directoryLabel]: acme?.directory ?? '' }]
+    const old = store.view().secretByName(name)
+    const users = new Set(allRoutes(store.view()).flatMap(({ host, service }) => (host === subject ? [service.id] : [])))
+    const ops: Op[] = old === undefined ? [] : [{ op: 'secret.remove', id: old.id }]
+    ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
+    for (const user of users) ops.push({ op: 'service.certified', id: user })
+    await store.submit(ops, { by: this.name, signal: this.#stopping.signal })
+  }
+}

@@ -1,0 +1,56 @@
+/** Orders one certificate with the http-01 challenge (RFC 8555 §7.4). */
+import { generateKeyPairSync } from 'node:crypto'
+import type { Client, Order } from 'acme-client'
+import type { AcmeOptions } from '../../model/http-route.js'
+
+export interface OrderWorld extends AcmeOptions {
+  /** PEM. */
+  readonly accountKey: string
+  /** Resolves when the nodes answer the challenge. */
+  publish(token: string, answer: string): Promise<void>
+  /** Waits before the next poll. Rejects once the order is given up. */
+  pause(): Promise<void>
+}
+
+export function newKey(): string {
+  return String(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }))
+}
+
+/** Returns the chain and its key as PEM. */
+export async function orderCertificate(host: string, world: OrderWorld): Promise<string> {
+  const acme = await load()
+  const client = new acme.Client({ directoryUrl: world.directory, accountKey: world.accountKey })
+  await client.createAccount({ termsOfServiceAgreed: true, ...(world.email && { contact: [`mailto:${world.email}`] }) })
+  const order = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] })
+  for (const { status, challenges } of await client.getAuthorizations(order)) {
+    if (status === 'valid') continue
+    const challenge = challenges.find(({ type }) => type === 'http-01')
+    if (challenge === undefined) throw new Error('the authority offers no http-01 challenge')
+    await world.publish(challenge.token, await client.getChallengeKeyAuthorization(challenge))
+    await client.completeChallenge(challenge)
+  }
+  const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKey())
+  await client.finalizeOrder(await reached('ready', client, order, world), request)
+  return `${await client.getCertificate(await reached('valid', client, order, world))}\n${String(key)}`
+}
+
+async function load(): Promise<typeof import('acme-client')> {
+  const name = 'acme-client' // a variable keeps bundlers from requiring the optional package
+  try {
+    return (await import(name)).default
+  } catch (cause) {
+    throw new Error('ACME needs the package acme-client on every manager; run `npm install acme-client`', { cause })
+  }
+}
+
+/** The library's own polling cannot be cancelled, and would keep a stopped peer's process alive. */
+async function reached(status: Order['status'], client: Client, order: Order, world: OrderWorld): Promise<Order> {
+  for (; ; await world.pause()) {
+    const latest = await client.getOrder(order)
+    if (latest.status === status) return latest
+    if (latest.status !== 'invalid') continue
+    const challenges = (await client.getAuthorizations(order)).flatMap((each) => each.challenges)
+    const error: { detail?: string } | undefined = challenges.find((each) => each.error)?.error ?? latest.error
+    throw new Error(`the authority refused the order: ${error?.detail ?? 'it gave no reason'}`)
+  }
+}

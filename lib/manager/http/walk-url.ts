@@ -1,0 +1,156 @@
+/** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
+import type { PathStep } from '../../api/http-control.js'
+import type { UrlTarget } from '../../api/url-target.js'
+import { parseHostPort } from '../../base/host-port.js'
+import { isFailing } from '../../model/health.js'
+import { RouteIndex } from '../../model/http-route.js'
+import type { ResolvedPort, TaskPort } from '../../model/port.js'
+import type { Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
+import { taskId } from '../../model/task.js'
+import { allRoutes, type OwnedRoute, pemOf } from '../../store/http-routes.js'
+import type { View } from '../../store/view.js'
+import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
+import { listProblems, type NodeAnswer, type Proxies } from './proxies.js'
+
+export interface WalkWorld extends CertificateWorld {
+  readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
+  acmeFailure(host: string): string | undefined
+  explain(task: Task): Promise<string>
+}
+
+interface Backend {
+  readonly service: Service
+  readonly port: TaskPort
+}
+
+const probedTasksMax = 32
+
+const found = (step: PathStep['step'], state: PathStep['state'], text: string): PathStep => ({ step, state, text })
+
+export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
+  const { view, proxies } = world
+  const { scheme, host, port, path } = target
+  const index = new RouteIndex(allRoutes(view))
+  const route = index.find(host, path)
+  const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, target) : undefined
+  if (inner !== undefined)
+    return [
+      found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
+      ...(await walkTasks(world, inner)),
+    ]
+
+  const published = publishedBackend(view, port)
+  const answers = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
+  const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
+  const steps = [judgeName(host, addresses, reached), judgeListeners(port, reached.length > 0 ? reached : answers)]
+  if (published !== undefined) {
+    steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
+    return [...steps, ...(await walkTasks(world, published))]
+  }
+  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...allRoutes(view)])]
+
+  const { service, portIndex, tls, redirect = true } = route
+  const isRedirected = scheme === 'http' && tls !== undefined && redirect
+  steps.push(
+    found(
+      'route',
+      'ok',
+      `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}`,
+    ),
+  )
+  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, index.ofHost(host)))
+  return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }))]
+}
+
+function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPort[] {
+  return view.spec(id, specVersion)?.ports ?? []
+}
+
+/** The service that `web` or `web.stack` names within the cluster. */
+function namedBackend(view: View, { host, port }: UrlTarget): Backend | undefined {
+  const service = view.serviceByName(host.split('.').reverse().join('_'))
+  if (service === undefined) return undefined
+  const declared =
+    service.spec.task.image === undefined ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
+  return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
+}
+
+function publishedBackend(view: View, number: number): Backend | undefined {
+  for (const service of view.services()) {
+    const port = portsOf(view, service).find(({ published, protocol }) => published === number && protocol === 'tcp')
+    if (port !== undefined) return { service, port }
+  }
+  return undefined
+}
+
+function isAt({ node, addresses }: NodeAnswer, address: string): boolean {
+  return addresses?.includes(address) ?? parseHostPort(node.address)?.host === address
+}
+
+function judgeName(host: string, addresses: readonly string[], reached: readonly NodeAnswer[]): PathStep {
+  if (addresses.length === 0) return found('name', 'broken', `${host} does not resolve; add a DNS record that points to a node`)
+  const words = `${host} is ${addresses.join(', ')}`
+  if (reached.length > 0) return found('name', 'ok', `${words}: node ${reached.map(({ node }) => node.name).join(', ')}`)
+  return found(
+    'name',
+    'warning',
+    `${words}, where no node listens; that is right only if a balancer or router there forwards to a node`,
+  )
+}
+
+function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep {
+  const count = answers.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(answers)}`)
+  const words = `port ${port} is open on ${count} of ${answers.length} nodes`
+  return count === answers.length
+    ? found('listening node', 'ok', words)
+    : found('listening node', 'warning', `${words}; ${listProblems(answers)}`)
+}
+
+function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[]): PathStep {
+  const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
+  const words = `no route takes ${host}${path}, and no service publishes port ${port}`
+  return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)
+}
+
+function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: string, routes: readonly OwnedRoute[]): PathStep {
+  if (!routes.some(({ tls }) => tls)) return found('certificate', 'broken', `${host} has no certificate; set tls on its route`)
+  const pem = routes.map((route) => pemOf(view, route, open)).find((each) => each !== undefined)
+  const failure = acmeFailure(host)
+  if (pem === undefined)
+    return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
+  const fault = certificateFault(pem, host, wallMs)
+  const words = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
+  return found(
+    'certificate',
+    fault ? 'broken' : failure ? 'warning' : 'ok',
+    failure ? `${words}; its renewal failed: ${failure}` : words,
+  )
+}
+
+async function walkTasks({ view, proxies, explain }: WalkWorld, { service, port }: Backend): Promise<readonly PathStep[]> {
+  const tasks = [...view.tasksOfService(service.id)]
+  const healthy = tasks.flatMap((task) => {
+    const node = view.node(task.node ?? '')
+    const isServing = task.desired === 'running' && task.observed === 'running' && !isFailing(task)
+    return isServing && node !== undefined && node.state !== 'down' ? [{ task: taskId(task), node }] : []
+  })
+  if (healthy.length === 0) {
+    const latest = tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
+    const why = latest === undefined ? 'it has no tasks; scale it up' : await explain(latest)
+    return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
+  }
+  const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
+  return [
+    found('healthy task', 'ok', `service ${service.spec.name} has ${healthy.length}`),
+    judgeProbes(await Promise.all(probes)),
+  ]
+}
+
+function judgeProbes(answers: readonly NodeAnswer[]): PathStep {
+  const count = answers.filter(({ problem }) => problem === undefined).length
+  if (count === 0) return found('port', 'broken', listProblems(answers.slice(0, 1)))
+  const words = `${count} of ${answers.length} tasks accept a connection`
+  return count === answers.length ? found('port', 'ok', words) : found('port', 'warning', `${words}; ${listProblems(answers)}`)
+}
