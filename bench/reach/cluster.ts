@@ -1,5 +1,8 @@
 /** Three peers on loopback addresses of their own, and a web server to run on them. Linux only. */
+
+import { Agent, request } from 'node:http'
 import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostPort } from '../../lib/base/host-port.js'
 import { createPeer, type Peer } from '../../lib/index.js'
@@ -14,6 +17,9 @@ export interface Settings {
 
 export const hosts = ['127.0.27.1', '127.0.27.2', '127.0.27.3'] as const
 export const published = 18_027
+export const httpPort = 18_080
+/** The service's two ways in. */
+export const entrances = { ports: [{ published }], routes: [{ host: 'web' }] }
 
 /** Answers with its process id, and without end at /bulk. SIGTERM kills it at once, so only the drain protects its requests. */
 const server = `
@@ -29,7 +35,8 @@ export const webTask = { command: [process.execPath, '-e', server] }
 export async function withCluster<T>(use: (peers: readonly [Peer, Peer, Peer]) => Promise<T>): Promise<T> {
   const peers: Peer[] = []
   try {
-    for (const host of hosts) peers.push(await createPeer({ listen: `${host}:0`, join: await peers[0]?.invite('worker') }))
+    for (const host of hosts)
+      peers.push(await createPeer({ listen: `${host}:0`, httpPort, join: await peers[0]?.invite('worker') }))
     return await use(peers as [Peer, Peer, Peer])
   } finally {
     for (const peer of peers.toReversed()) await peer.stop({ timeoutMs: 0 })
@@ -55,6 +62,23 @@ export function requestOnce({ host, port }: HostPort): Promise<number> {
       else resolve(Number(pid))
     })
     socket.write('GET / HTTP/1.1\r\nHost: web\r\nConnection: close\r\n\r\n')
+  })
+}
+
+const agent = new Agent({ keepAlive: true })
+
+/** One request by the route, on a kept connection. It is a POST, so the proxy cannot hide a failure by sending it again. */
+export function requestByRoute(host: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const sent = request(
+      { host, port: httpPort, agent, method: 'POST', headers: { host: 'web' }, timeout: 10_000 },
+      (response) => {
+        if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`))
+        text(response).then(resolve, reject)
+      },
+    )
+    sent.on('error', reject).on('timeout', () => sent.destroy(new Error('no answer within 10 s')))
+    sent.end()
   })
 }
 

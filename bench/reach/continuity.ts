@@ -2,10 +2,22 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Peer } from '../../lib/index.js'
 import { atLeast, atMost, type Row } from '../report.js'
-import { converged, firstAnswer, hosts, published, requestOnce, type Settings, webTask, withCluster } from './cluster.js'
+import {
+  converged,
+  entrances,
+  firstAnswer,
+  hosts,
+  published,
+  requestByRoute,
+  requestOnce,
+  type Settings,
+  webTask,
+  withCluster,
+} from './cluster.js'
 
 /** The ways to reach the service through a node. All are used at the same time. */
 const ways: Readonly<Record<string, (host: string) => Promise<unknown>>> = {
+  'HTTP route, keep-alive': requestByRoute,
   'TCP port, a connection each': (host) => requestOnce({ host, port: published }),
 }
 const clientsPerWay = 4
@@ -55,7 +67,7 @@ export async function killedProcess(settings: Settings): Promise<readonly Row[]>
 async function underLoad<T>({ rate }: Settings, use: (peers: readonly [Peer, Peer, Peer], load: Load) => Promise<T>): Promise<T> {
   return await withCluster(async (peers) => {
     const update = { monitorMs: 500 }
-    await peers[0].services.create({ name: 'web', task: webTask, mode: { replicas: 3 }, update, ports: [{ published }] })
+    await peers[0].services.create({ name: 'web', task: webTask, mode: { replicas: 3 }, update, ...entrances })
     await converged(peers[0], 'web')
     for (const host of hosts) for (const request of Object.values(ways)) await firstAnswer(() => request(host))
     const load = new Load(rate)

@@ -5,7 +5,18 @@ import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HostPort } from '../../lib/base/host-port.js'
 import { atMost, median, percentile, type Row, skipped, timesRival, toTell } from '../report.js'
-import { converged, firstAnswer, hosts, published, requestOnce, type Settings, webTask, withCluster } from './cluster.js'
+import {
+  converged,
+  entrances,
+  firstAnswer,
+  hosts,
+  httpPort,
+  published,
+  requestOnce,
+  type Settings,
+  webTask,
+  withCluster,
+} from './cluster.js'
 import { type Rival, startBareProxy, startHaproxy } from './rivals.js'
 
 type Proxied = HostPort & { readonly pid: number }
@@ -20,7 +31,7 @@ const warmUpConnections = 5_000
 export async function speed({ runs }: Settings): Promise<readonly Row[]> {
   return await withCluster(async ([near, far]) => {
     const placement = { constraints: [`node.id == ${near.id}`] }
-    await near.services.create({ name: 'web', task: webTask, placement, ports: [{ published }] })
+    await near.services.create({ name: 'web', task: webTask, placement, ...entrances })
     await converged(near, 'web')
     while ([near, far].some((peer) => peer.metrics().skein_ingress_pid === undefined)) await sleep(100)
     const skein = { host: hosts[0], port: published, pid: Number(near.metrics().skein_ingress_pid) }
@@ -105,7 +116,12 @@ async function megabytes({ host, port }: HostPort): Promise<number> {
 
 async function latency(direct: HostPort, { skein, remote }: Paths): Promise<Row[]> {
   const probeOf = ({ host, port }: HostPort) => ({ socket: connect({ host, port, noDelay: true }), timesMs: [] as number[] })
-  const probes = { direct: probeOf(direct), skein: probeOf(skein), remote: probeOf(remote) }
+  const probes = {
+    direct: probeOf(direct),
+    skein: probeOf(skein),
+    remote: probeOf(remote),
+    route: probeOf({ ...skein, port: httpPort }),
+  }
   for (let round = 0; round < 3_000; round++) {
     for (const { socket, timesMs } of Object.values(probes)) timesMs.push(await roundTripMs(socket))
   }
@@ -115,6 +131,8 @@ async function latency(direct: HostPort, { skein, remote }: Paths): Promise<Row[
   return [
     atMost('added latency p50', added('skein', 0.5), 0.3, 'ms'),
     atMost('added latency p99', added('skein', 0.99), 2, 'ms'),
+    atMost('added latency p50, by HTTP route', added('route', 0.5), 0.3, 'ms'),
+    atMost('added latency p99, by HTTP route', added('route', 0.99), 2, 'ms'),
     atMost('added latency p50, to another node', added('remote', 0.5), 0.3, 'ms'),
     atMost('added latency p99, to another node', added('remote', 0.99), 2, 'ms'),
   ]

@@ -99,8 +99,8 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     replace: (ref, spec, version, o) => changed(o, () => call('services.replace', { ref, spec, version }, o, waiting)),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting)),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting)),
-    hold: (ref, o) => call('services.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'] }),
-    release: (ref, o) => call('services.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
+    hold: (ref, o) => call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' }),
+    release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
       changed(o, async () => {
         headOf('services.update', o, waiting.own)

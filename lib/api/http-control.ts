@@ -26,7 +26,7 @@ export interface UrlWhy {
 
 export interface HttpVerbs {
   /** A `forMs` of 0 ends the hold. */
-  'services.hold': [{ readonly ref: string; readonly forMs: number }, Hold]
+  'routes.hold': [{ readonly ref: string; readonly forMs: number }, Hold]
   /** `addresses` are those of the URL's host, as the caller resolves it. */
   'routes.why': [{ readonly url: string; readonly addresses: readonly string[] }, UrlWhy]
 }
@@ -36,7 +36,7 @@ const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most
 
 /** @internal */
 export const httpSchemas = {
-  'services.hold': v.strictObject({
+  'routes.hold': v.strictObject({
     ref: short,
     forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
   }),

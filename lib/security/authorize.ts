@@ -70,7 +70,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.services.create': operators,
   'control.services.replace': operators,
   'control.services.scale': operators,
-  'control.services.hold': operators,
+  'control.routes.hold': operators,
   'control.services.restart': operators,
   'control.services.remove': operators,
   'control.rollouts.rollback': operators,

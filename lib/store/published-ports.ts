@@ -1,9 +1,9 @@
 /** Gives each published port to one service. This runs during apply, so concurrent writes cannot take the same port. Pure. */
 import { SkeinError } from '../base/errors.js'
-import { refuseTakenRoutes } from './http-routes.js'
 import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../model/port.js'
 import { ingressClaims, withPorts } from '../model/resolve-ports.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
+import { refuseTakenRoutes } from './http-routes.js'
 import type { View } from './view.js'
 
 /** Swarm's range. Linux takes the ports of outgoing connections from 32768 up. */

@@ -194,6 +194,8 @@ export function fakeCluster(state: FakeState): Cluster {
       ensure: needsPeers,
       rollback: needsPeers,
       pauseRollout: needsPeers,
+      hold: needsPeers,
+      release: needsPeers,
       resumeRollout: needsPeers,
       plan: needsPeers,
       planAll: needsPeers,

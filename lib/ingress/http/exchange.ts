@@ -41,6 +41,7 @@ export class Exchange {
   readonly #forwarded: Forwarded
   /** Undefined once the pool or a splice owns the connection. */
   #upstream: Duplex | undefined
+  #answer: IncomingMessage | undefined
   #isOver = false
 
   constructor(world: ExchangeWorld, request: IncomingMessage, response: ServerResponse, forwarded: Forwarded) {
@@ -72,7 +73,7 @@ export class Exchange {
         // The task may have closed the kept connection just now. Only a request without effects can be sent again.
         const isStale = reused !== undefined && !this.#response.headersSent && !code?.startsWith('HPE_')
         if (isStale && !this.#isOver && isSafe(this.#request) && !hasBody(this.#request)) void this.#attempt('new')
-        else if (!this.#response.headersSent) this.#fail(502)
+        else if (this.#answer?.complete !== true) this.#fail(502)
       })
     } catch {
       this.#fail(503) // the reason is for operators, who get it from `skein why`
@@ -111,7 +112,7 @@ export class Exchange {
 
   #respond(answer: IncomingMessage): void {
     const response = this.#response
-    answer.on('error', () => this.#fail(502))
+    this.#answer = answer.on('error', () => this.#fail(502))
     try {
       response.writeHead(answer.statusCode ?? 502, answer.statusMessage, endToEndHeaders(answer))
     } catch {

@@ -14,7 +14,7 @@ export function httpVerbs(world: ControlWorld): Handlers<keyof HttpVerbs> {
   const { store, proxies, acmeFailure } = world
   const tasks = taskVerbs(() => store.view(), world)
   return {
-    'services.hold': async ({ ref, forMs }) => {
+    'routes.hold': async ({ ref, forMs }) => {
       const { id, spec, specVersion } = resolveService(store.view(), ref)
       if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
         const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
@@ -24,9 +24,9 @@ export function httpVerbs(world: ControlWorld): Handlers<keyof HttpVerbs> {
       const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
     },
-    'routes.why': async ({ url, addresses }, head) => {
+    'routes.why': async ({ url, addresses }) => {
       const { walkUrl } = await import('../http/walk-url.js')
-      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, head)).text
+      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) })).text
       const steps = await walkUrl({ ...certificateWorld(world), proxies, acmeFailure, explain }, targetOf(url), addresses)
       const broken = steps.find(({ state }) => state === 'broken')
       return { url, steps, ...(broken && { broken }) }

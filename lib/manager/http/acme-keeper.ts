@@ -131,7 +131,7 @@ export class AcmeKeeper implements Duty {
         throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
       }
     }
-    return await orderCertificate(host, { ...acme, accountKey, publish, pause: wait })
+    return await orderCertificate(host, { ...acme, accountKey, signal, publish, pause: wait })
   }
 
   #read(subject: string): string | undefined {

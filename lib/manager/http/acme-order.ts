@@ -6,6 +6,7 @@ import type { AcmeOptions } from '../../model/http-route.js'
 export interface OrderWorld extends AcmeOptions {
   /** PEM. */
   readonly accountKey: string
+  readonly signal: AbortSignal
   /** Resolves when the nodes answer the challenge. */
   publish(token: string, answer: string): Promise<void>
   /** Waits before the next poll. Rejects once the order is given up. */
@@ -19,8 +20,27 @@ export function newKey(): string {
 /** Returns the chain and its key as PEM. */
 export async function orderCertificate(host: string, world: OrderWorld): Promise<string> {
   const acme = await load()
+  const { origin } = new URL(world.directory)
+  // The library would repeat failed requests on timers that cannot be cancelled. The keeper repeats the whole order instead.
+  const settings = { signal: world.signal, retryAttempt: Number.POSITIVE_INFINITY }
+  const { request } = acme.axios.interceptors
+  const hook = request.use((config) => (config.url?.startsWith(origin) ? Object.assign(config, settings) : config))
+  try {
+    return await placeOrder(acme, host, world)
+  } catch (cause) {
+    if (!(cause instanceof TypeError)) throw cause
+    // acme-client 5 fails like this when no response arrives.
+    throw new Error(`${world.directory} cannot be reached, or its TLS certificate is not trusted`, { cause })
+  } finally {
+    request.eject(hook)
+  }
+}
+
+async function placeOrder(acme: typeof import('acme-client'), host: string, world: OrderWorld): Promise<string> {
   const client = new acme.Client({ directoryUrl: world.directory, accountKey: world.accountKey })
-  await client.createAccount({ termsOfServiceAgreed: true, ...(world.email && { contact: [`mailto:${world.email}`] }) })
+  const account = { termsOfServiceAgreed: true, ...(world.email && { contact: [`mailto:${world.email}`] }) }
+  // For a known key the library would send an update of the account, and an authority may refuse an empty update.
+  await client.createAccount({ onlyReturnExisting: true }).catch(() => client.createAccount(account))
   const order = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] })
   for (const { status, challenges } of await client.getAuthorizations(order)) {
     if (status === 'valid') continue

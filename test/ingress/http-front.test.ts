@@ -1,0 +1,25 @@
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { bindTcp } from '../../lib/ingress/bind.js'
+import { Front, httpLimits } from '../../lib/ingress/http/front.js'
+import { Counters } from '../../lib/ingress/proxy/context.js'
+import { sendRaw } from '../support/web.js'
+
+const whole = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
+
+for (const [client, scheme, bytes, limits, counter] of [
+  ['sends nothing', 'http', '', { headMs: 30 }, 'slow_requests'],
+  ['never ends its head', 'http', 'GET / HTTP/1.1\r\n', { headMs: 30 }, 'slow_requests'],
+  ['never ends its handshake', 'https', '\x16', { handshakeMs: 30 }, 'failed_handshakes'],
+  ['pipelines without end', 'http', whole.repeat(100), {}, 'malformed_requests'],
+] as const) {
+  t.test(`a client that ${client} is dropped and counted`, async (t) => {
+    const counters = new Counters()
+    const front = new Front({ counters, certificateFor: () => undefined, serve: () => undefined }, { ...httpLimits, ...limits })
+    const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
+    t.teardown(() => void server.close())
+    server.on('connection', (socket) => front.accept(socket, scheme))
+    await sendRaw('127.0.0.1', (server.address() as AddressInfo).port, bytes)
+    t.same(counters.metrics(), { [`skein_ingress_${counter}_total`]: 1 })
+  })
+}

@@ -1,0 +1,44 @@
+import t from 'tap'
+import { RouteIndex } from '../../lib/model/http-route.js'
+import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
+
+const resolve = (routes: unknown, more = {}) =>
+  resolveServiceSpec({ name: 'web', task: { command: ['x'] }, routes, ...more }).resolved
+
+t.test('the most specific host wins, then the longest path', async (t) => {
+  const { routes = [] } = resolve([
+    {},
+    { host: '*.a.test' },
+    { host: 'X.a.test', path: '/api/' },
+    { host: 'x.a.test', path: '/api/v2' },
+  ])
+  const index = new RouteIndex(routes)
+  for (const [host, path, expected] of [
+    ['a.test', '/', 0],
+    ['y.x.a.test', '/', 0],
+    ['x.a.test', '/apiary', 1],
+    ['x.a.test', '/api', 2],
+    ['x.a.test', '/api/v2/users', 3],
+  ] as const)
+    t.equal(index.find(host, path), routes[expected], host + path)
+})
+
+t.test('a route uses a declared port, or adds one without publishing it', async (t) => {
+  t.same(resolve([{}], { task: { image: 'nginx' } }).ports, [{ target: 80, protocol: 'tcp', mode: 'ingress' }])
+  t.equal(resolve([{ port: 'b' }], { ports: [{ name: 'a' }, { name: 'b' }] }).routes?.[0]?.portIndex, 1)
+})
+
+t.test('a bad route is refused by its path', async (t) => {
+  for (const route of [
+    { host: 'http://a' },
+    { host: 'a\r\nb' },
+    { path: 'api' },
+    { path: '/a/..' },
+    { port: 'none' },
+    { port: 0 },
+    { tls: 'acme' },
+    { hots: 'a' },
+  ])
+    t.throws(() => resolve([route]), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: `routes[0].${Object.keys(route)[0]}` } })
+  t.throws(() => resolve([{ path: '/a' }, { path: '/a/' }]), /routed twice/)
+})

@@ -1,0 +1,52 @@
+/** Pebble, an ACME server for tests, on loopback. Its own DNS server keeps all validations on loopback too. */
+import { spawn, spawnSync } from 'node:child_process'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { globalAgent } from 'node:https'
+import { join } from 'node:path'
+import { decode, encode } from 'dns-packet'
+import { eventually } from './engine.js'
+import { unusedPort } from './reach.js'
+import { get, selfSigned } from './web.js'
+
+export const hasPebble = spawnSync('pebble', ['-h']).error === undefined
+
+/** This process trusts the server from now on. @param addresses The IP address of each name that exists. */
+export async function startPebble(dir: string, port: number, httpPort: number, addresses: Readonly<Record<string, string>>) {
+  const dns = createSocket('udp4', (packet, from) => {
+    const { id, questions = [] } = decode(packet)
+    const known = questions.filter(({ type, name }) => type === 'A' && name in addresses)
+    const answers = known.map(({ name }) => ({ type: 'A' as const, name, data: addresses[name] as string }))
+    dns.send(encode({ type: 'response', id, questions, answers }), from.port, from.address)
+  })
+  await once(dns.bind(0, '127.0.0.1'), 'listening')
+  const [ca, certificate, config] = [selfSigned('IP:127.0.0.1'), join(dir, 'tls.pem'), join(dir, 'pebble.json')]
+  const management = `127.0.0.1:${await unusedPort()}`
+  const pebble = {
+    listenAddress: `127.0.0.1:${port}`,
+    managementListenAddress: management,
+    httpPort,
+    certificate,
+    privateKey: certificate,
+  }
+  writeFileSync(certificate, ca)
+  writeFileSync(config, JSON.stringify({ pebble }))
+  const env = { PATH: process.env.PATH, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0' }
+  const child = spawn('pebble', ['-config', config, '-dnsserver', `127.0.0.1:${dns.address().port}`], { env })
+  const exited = once(child, 'exit')
+  const log: string[] = []
+  child.stdout.on('data', (chunk) => log.push(String(chunk)))
+  globalAgent.options.ca = ca
+  const read = (url: string) => eventually('pebble answers', () => get('127.0.0.1', url, { ca }).catch(() => undefined))
+  await read(`https://127.0.0.1:${port}/dir`)
+  return {
+    root: (await read(`https://${management}/roots/0`)).body,
+    orders: () => log.join('').split('Added order').length - 1,
+    async stop() {
+      dns.close()
+      child.kill()
+      await exited
+    },
+  }
+}
