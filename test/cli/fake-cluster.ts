@@ -177,6 +177,7 @@ export function fakeCluster(state: FakeState): Cluster {
     locks: { acquire: needsPeers, list: needsPeers },
     duties: { list: needsPeers },
     singleton: needsPeers,
+    why: needsPeers,
     cron: needsPeers,
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver({

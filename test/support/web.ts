@@ -26,7 +26,7 @@ export const webTask = { command: [process.execPath, '-e', server, createRequire
 export function begin(address: string, url: string, options: RequestOptions = {}) {
   const { protocol, host, port, pathname, search } = new URL(url)
   const all = { host: address, port, path: pathname + search, agent: false, ...options, headers: { host, ...options.headers } }
-  const request = (protocol === 'https:' ? secure : plain)(all)
+  const request = (protocol === 'https:' ? secure : plain)(all).on('error', () => undefined) // the response fails too
   return { request, response: once(request, 'response').then(([response]) => response as IncomingMessage) }
 }
 

@@ -93,6 +93,7 @@ export class Exchange {
       maxHeaderSize: httpLimits.responseHeadBytes,
       createConnection: () => connected.stream as Socket,
     })
+    outgoing.shouldKeepAlive = true // without an agent, Node would close the connection instead of emitting `free`
     outgoing.on('response', (answer) => this.#respond(answer))
     outgoing.on('upgrade', (answer, stream, rest) => this.#switchProtocols(answer, stream, rest))
     if (hasBody(this.#request)) this.#sendBody(outgoing)
