@@ -5,7 +5,9 @@ export interface Query {
   readonly bytes: Buffer
   /** In lower case. */
   readonly name: string
-  readonly question: dns.Question
+  readonly type: dns.RecordType
+  /** The offset after the question. */
+  readonly questionEnd: number
 }
 
 export interface Found {
@@ -17,6 +19,7 @@ export interface Found {
 export const queryBytesMax = 1_024
 export const codes = { serverFailure: 2, noSuchName: 3, refused: 5 } as const
 
+const responseFlag = 0x8000
 const headerBytes = 12
 const recordBytes = 16
 const replyBytesMax = { udp: 512, tcp: 65_535 }
@@ -27,32 +30,49 @@ export function readQuery(bytes: Buffer): Query | undefined {
   if (bytes.readUInt8(2) >> 3 !== 0 || bytes.readUInt16BE(4) !== 1) return undefined
   try {
     const question = dns.decode(bytes).questions?.[0]
-    return question && { bytes, question, name: question.name.toLowerCase() }
+    return question && { bytes, type: question.type, questionEnd: questionEndOf(bytes), name: question.name.toLowerCase() }
   } catch {
     return undefined // the caller counts it
   }
 }
 
 export function failure(query: Query, code: (typeof codes)[keyof typeof codes]): Buffer {
-  return head(query, code === codes.noSuchName ? code | dns.AUTHORITATIVE_ANSWER : code)
+  return beginReply(query, code === codes.noSuchName ? code | dns.AUTHORITATIVE_ANSWER : code, 0)
 }
 
 /** Other types than A get an empty answer. After "no such name" for AAAA, musl would discard the addresses too. */
 export function answer(query: Query, { addresses, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
   if (addresses.length === 0) return failure(query, codes.noSuchName)
-  const start = head(query, dns.AUTHORITATIVE_ANSWER)
-  if (query.question.type !== 'A') return start
-  const fitting = addresses.slice(0, Math.floor((replyBytesMax[protocol] - start.length) / recordBytes))
-  if (fitting.length < addresses.length) start.writeUInt16BE(start.readUInt16BE(2) | dns.TRUNCATED_RESPONSE, 2)
-  start.writeUInt16BE(fitting.length, 6)
-  // Each record points to the question's name. dns-packet would repeat the name, and half as many records would fit.
-  const records = fitting.map((address) =>
-    Buffer.from([0xc0, headerBytes, 0, 1, 0, 1, 0, 0, ttlSeconds >> 8, ttlSeconds, 0, 4, ...address.split('.').map(Number)]),
-  )
-  return Buffer.concat([start, ...records])
+  const wanted = query.type === 'A' ? addresses.length : 0
+  const count = Math.min(wanted, Math.floor((replyBytesMax[protocol] - query.questionEnd) / recordBytes))
+  const reply = beginReply(query, dns.AUTHORITATIVE_ANSWER | (count < wanted ? dns.TRUNCATED_RESPONSE : 0), count)
+  let at = query.questionEnd
+  for (const address of addresses.slice(0, count)) {
+    at = reply.writeUInt16BE(0xc000 | headerBytes, at) // a pointer to the question's name
+    at = reply.writeUInt32BE(0x0001_0001, at) // type A, class IN
+    at = reply.writeUInt32BE(ttlSeconds, at)
+    at = reply.writeUInt16BE(4, at)
+    for (const part of address.split('.')) at = reply.writeUInt8(Number(part), at)
+  }
+  return reply
 }
 
-function head({ bytes, question }: Query, flags: number): Buffer {
-  const recursion = dns.RECURSION_AVAILABLE | (bytes.readUInt16BE(2) & dns.RECURSION_DESIRED)
-  return dns.encode({ type: 'response', id: bytes.readUInt16BE(0), flags: flags | recursion, questions: [question] })
+/** Copies the query's id and question, and leaves room for the records. dns-packet's encoder is slower and repeats each name. */
+function beginReply({ bytes, questionEnd }: Query, flags: number, records: number): Buffer {
+  const reply = Buffer.allocUnsafe(questionEnd + records * recordBytes)
+  bytes.copy(reply, 0, 0, questionEnd)
+  reply.writeUInt16BE(responseFlag | flags | dns.RECURSION_AVAILABLE | (bytes.readUInt16BE(2) & dns.RECURSION_DESIRED), 2)
+  reply.writeUInt16BE(records, 6)
+  reply.writeUInt32BE(0, 8)
+  return reply
+}
+
+/** @throws {RangeError} for a compressed name, which has nothing to point to in a first question */
+function questionEndOf(bytes: Buffer): number {
+  let at = headerBytes
+  for (let length = bytes.readUInt8(at); length > 0; length = bytes.readUInt8(at)) {
+    if (length > 63) throw new RangeError('the name is compressed')
+    at += 1 + length
+  }
+  return at + 5 // the root label, the type and the class
 }
