@@ -17,6 +17,12 @@ type Labels = ReadonlyMap<string, { readonly value: string; readonly place: Plac
 export function traefikRoutes(service: FileService, findings: Findings): readonly Route[] | undefined {
   const labels = labelsOf(service)
   if (labels.get('traefik.enable')?.value === 'false') return undefined
+  // Traefik's own labels describe its dashboard, which it serves itself.
+  if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
+  // One guarded router stops all routes of the service, because another router may cover the same requests.
+  const guard = findGuard(labels)
+  if (guard !== undefined)
+    return report(guard, 'no routes are made, because this middleware may restrict access; write `x-skein-routes`', findings)
   const routes = new Map<string, Route>()
   for (const [name, { value, place }] of labels) {
     const router = ruleLabel.exec(name)?.[1]
@@ -84,15 +90,15 @@ function obstacleOf(
   if (labels.get(`${router}.service`)?.value.endsWith('@internal')) return 'this router leads to Traefik itself'
   if (port !== undefined && !(Number.isInteger(port) && port > 0 && port < 65_536))
     return 'its `server.port` is not a port number'
-  const guard = labels
-    .get(`${router}.middlewares`)
-    ?.value.split(',')
-    .find((name) => !isHarmless(labels, name))
-  if (guard) return `no route is made, because middleware ${guard} may restrict access and would not run`
   const { replicas = 1, placement } = given.deploy ?? {}
   const isCrowded = driver !== 'docker' && replicas > 1 && placement?.maxPerNode !== 1
   const isFixed = port !== undefined && !given.ports?.some(({ target, published }) => target === undefined && published === port)
   return isCrowded && isFixed ? `replicas on one node cannot all listen on port ${port}` : undefined
+}
+
+function findGuard(labels: Labels): Place | undefined {
+  const uses = [...labels].filter(([name]) => /^traefik\.http\.routers\.[^.]+\.middlewares$/.test(name))
+  return uses.find(([, { value }]) => value.split(',').some((name) => name !== '' && !isHarmless(labels, name)))?.[1].place
 }
 
 function isHarmless(labels: Labels, middleware: string): boolean {

@@ -36,6 +36,7 @@ t.test('a router that restricts access in other ways is reported, and opens noth
   for (const { spec, notes } of [
     labelled('Host(`a.test`) && Method(`GET`)'),
     labelled('Host(`a.test`)', `${router}.middlewares=auth`),
+    labelled('Host(`a.test`)', `${router}2.rule=PathPrefix("/admin")`, `${router}2.middlewares=auth`),
   ]) {
     t.equal(spec.routes, undefined)
     t.match(notes, 'write `x-skein-routes`')
