@@ -1,5 +1,5 @@
 // Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
-// `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` lists the time of every file.
+// `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
 // `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
@@ -69,7 +69,7 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
   const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
   jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
   await runInLanes(jobs, processors, ending.signal)
-  const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, values.times ? undefined : 12)
+  const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
   console.log(
     `${files.length} test files in ${secondsSince(startedAt)} s; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`,
   )
@@ -140,6 +140,7 @@ function testJob(files, other) {
       variables: { SKEIN_TEST_FILES: paths.join(delimiter) },
     })
     seconds.set(name, secondsSince(startedAt))
+    if (values.times) console.log(`${name}: ${seconds.get(name)} s`)
     counts.passed += passed
     counts.failed += failed
     counts.skipped += skipped

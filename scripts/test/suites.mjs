@@ -73,6 +73,8 @@ const simulations = [
 export const longest = [
   'examples/voting-app',
   'system/images',
+  'system/names-containers',
+  'system/rollouts',
   'overlay/namespaces',
   'cluster/founding',
   'cluster/security',

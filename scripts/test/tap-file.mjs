@@ -23,6 +23,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
   const env = {
     ...process.env,
     ...variables,
+    NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
     TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
   }
