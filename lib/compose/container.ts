@@ -137,10 +137,16 @@ function readDevice(field: Field, findings: Findings): string | undefined {
     : `${source}:${target}:${permissions}`
 }
 
-function readNetworkMode(field: Field, findings: Findings): 'host' | 'none' | undefined {
+/** `shared` stands for the network of another container. */
+function readNetworkMode(field: Field, findings: Findings): 'host' | 'none' | 'shared' | undefined {
   const mode = readScalar(field, findings)
   if (mode === undefined || mode === 'host' || mode === 'none') return mode
   if (mode === 'bridge' || mode === 'default') return undefined
+  if (/^(service|container):/.test(mode)) {
+    const outcome = 'so that no traffic bypasses it, the task gets no network except those listed in `networks`'
+    report(field, `a task cannot share the network of ${mode}; ${outcome}`, findings)
+    return 'shared'
+  }
   return report(
     field,
     `the task gets its own address in the stack's networks, and its traffic does not pass through ${mode}`,

@@ -64,13 +64,19 @@ export function specOf(service: FileService & Relations, context: FileContext, f
   }
 }
 
+/** The other container is often a VPN. On the stack's default network, the task's traffic would bypass it. */
+function networkModeOf({ network_mode: mode, networks }: FileService['given']): 'host' | 'none' | undefined {
+  if (mode !== 'shared') return mode
+  return unlessEmpty(networks) === undefined ? 'none' : undefined
+}
+
 function containerTask(service: FileService & Relations, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
   const { key, name, given, field } = service
   if (given.image === undefined && given.build === undefined && entryOf(field.source, 'image') === undefined)
     refuse(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
   const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, 'docker'), aliases: [] }]
   // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
-  const networkMode = given.network_mode ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
+  const networkMode = networkModeOf(given) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
   const joined = networkMode === undefined ? uses : []
   const hostNames = [key, given.container_name ?? key, ...service.aliases]
   const aliases = Object.fromEntries(joined.map((use) => [use.name, [...new Set([...use.aliases, ...hostNames])]]))

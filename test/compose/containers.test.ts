@@ -83,6 +83,12 @@ t.test('a setting without effect is reported, and the service still runs', async
   }
 })
 
+t.test("a task that should use another container's network gets none, unless it lists networks", async (t) => {
+  const modeOf = (keys: string) => web(keys).services[0]?.task.container?.networkMode
+  const cases = ['network_mode: service:vpn', 'network_mode: container:vpn', 'network_mode: service:vpn; networks: [default]']
+  t.strictSame(cases.map(modeOf), ['none', 'none', undefined])
+})
+
 t.test('a mistake is refused under the key that the file uses', async (t) => {
   for (const [keys, path] of [
     ['ports: [99999:80]', 'ports[0]'],
