@@ -73,7 +73,9 @@ export const stackLabel = 'com.docker.stack.namespace'
 async function list(session: Session): Promise<ExitCode> {
   const all = await (await session.cluster()).services.list({}, session.call)
   const rows = new Map<string, StackRow>()
-  for (const { spec, running, desired } of all.items) {
+  for (const service of all.items) {
+    const { spec, running } = service
+    const desired = expectedToRun(service)
     const name = spec.labels?.[stackLabel]
     if (name === undefined) continue
     const row = rows.get(name) ?? { name, services: 0, running: 0, desired: 0 }
@@ -82,6 +84,12 @@ async function list(session: Session): Promise<ExitCode> {
   const items = [...rows.values()].sort((a, b) => compare(a.name, b.name))
   session.output.list({ ...all, items }, stackColumns, ({ name }) => name)
   return exitCodes.done
+}
+
+/** A job's completed tasks are not missing, nor are those of a job that waits for its schedule. */
+function expectedToRun({ job, running, desired }: Service): number {
+  if (job === undefined) return desired
+  return job.state === 'running' || job.state === 'failed' ? Math.max(running, desired - job.completed) : running
 }
 
 async function services(session: Session, stack: string): Promise<ExitCode> {
