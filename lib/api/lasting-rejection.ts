@@ -2,6 +2,11 @@ import { SkeinError } from '../base/errors.js'
 import { lastingRejection } from '../model/image.js'
 import type { Service, Task } from './types.js'
 
+/** Reasons of the scheduler that last until an operator acts. An engine that is down or slow often recovers by itself. */
+const unfitEngine = /Docker engine is (?:too old|full)/
+/** With one of these reasons, another node may take the task in a moment. */
+const passingObstacle = /not heard of yet|silent or stopped| is (?:down|slow)|lacks? (?:CPU|memory)| is taken on /
+
 /**
  * Ends a wait early if a slot cannot start for a reason that only the user can remove, such as a missing image. A slot returns to
  * a node that rejected it only when no other node is left, so the second rejection there is final. Pure.
@@ -13,6 +18,8 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
   )
   const seen = new Set<string>()
   for (const task of current) {
+    if (task.observed === 'pending' && unfitEngine.test(task.why) && !passingObstacle.test(task.why))
+      return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} cannot start: ${task.why}`, { task: task.id })
     if (task.observed !== 'rejected' || started.has(task.slot) || !lastingRejection.test(task.why)) continue
     const place = `${task.slot} ${task.node}`
     if (seen.has(place))

@@ -100,6 +100,7 @@ t.test('a full disk is reported on the node and on the waiting task, until there
   await eventually('the task says why it waits', async () =>
     /\(w\) the disk .* is full/.test((await tasksOf('late'))[0]?.why ?? ''),
   )
+  await t.rejects(manager.services.scale('late', 1, { wait: true }), { code: 'ERR_SKEIN_TASK_REJECTED', message: /is full/ })
   rmSync(ballast)
   t.equal((await runsOn('w', 'late')).generation, 1)
 })
