@@ -2,6 +2,8 @@ import { SkeinError } from '../base/errors.js'
 import { lastingRejection } from '../model/image.js'
 import type { Service, Task } from './types.js'
 
+/** Rejections that last although the image and its mounts are fine. */
+const unfitNode = /on node \S+ (?:is taken|needs privileges)|need the package dockerode|no space left on device/
 /** Reasons of the scheduler that last until an operator acts. An engine that is down or slow often recovers by itself. */
 const unfitEngine = /Docker engine is (?:too old|full)/
 /** With one of these reasons, another node may take the task in a moment. */
@@ -20,7 +22,8 @@ export function lastingRejectionOf({ specVersion }: Service, tasks: readonly Tas
   for (const task of current) {
     if (task.observed === 'pending' && unfitEngine.test(task.why) && !passingObstacle.test(task.why))
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} cannot start: ${task.why}`, { task: task.id })
-    if (task.observed !== 'rejected' || started.has(task.slot) || !lastingRejection.test(task.why)) continue
+    if (task.observed !== 'rejected' || started.has(task.slot)) continue
+    if (!lastingRejection.test(task.why) && !unfitNode.test(task.why)) continue
     const place = `${task.slot} ${task.node}`
     if (seen.has(place))
       return new SkeinError('ERR_SKEIN_TASK_REJECTED', `${task.name} was rejected on ${task.nodeName}: ${task.why}`, {
