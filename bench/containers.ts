@@ -1,6 +1,7 @@
 /**
  * Containers on three engines in network namespaces, beside Docker Swarm on engines of the same kind.
- * Usage: npm run bench:containers -- [--only start|killed|cut] [--replicas N] [--runs N] [--format json]
+ * Usage: npm run bench:containers -- [--only start|network|killed|cut] [--replicas N] [--runs N] [--format json]
+ * The figure `network` is measured only on request, because Swarm's overlay network takes minutes.
  */
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -15,20 +16,21 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string' },
     replicas: { type: 'string', default: '60' },
-    runs: { type: 'string', default: '2' },
+    runs: { type: 'string', default: '3' },
     format: { type: 'string', default: 'text' },
   },
 })
-const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 2)
+const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 3)
 const replicas = Number(values.replicas)
 const failoverReplicas = 9
 const figures = {
   start: `${replicas} containers run on 3 engines (s)`,
+  network: `${replicas} containers run on 3 engines, on a network of their own (s)`,
   killed: "the leader's peer and engine killed → its containers run elsewhere (s)",
   cut: "the leader's machine cut off → its containers run elsewhere (s)",
 }
 type Figure = keyof typeof figures
-const chosen = (Object.keys(figures) as Figure[]).filter((name) => values.only?.split(',').includes(name) ?? true)
+const chosen = (Object.keys(figures) as Figure[]).filter((name) => values.only?.split(',').includes(name) ?? name !== 'network')
 if (chosen.length === 0) throw new Error(`--only takes ${Object.keys(figures).join(', ')}`)
 if (!Number.isInteger(replicas) || replicas < 1) throw new Error('--replicas takes a whole number from 1')
 
@@ -98,34 +100,18 @@ async function startOnce({ engines, create, remove }: Cluster, name: string, net
   return seconds
 }
 
-async function startRows(): Promise<readonly Row[]> {
+async function startRow(figure: 'start' | 'network'): Promise<Row> {
+  const network = figure === 'network' ? 'own' : undefined
   await using skein = await clusterOf(formSkein)
   await using swarm = await clusterOf(formSwarm)
   const [ours, theirs]: [number[], number[]] = [[], []]
   for (let run = 0; run < runs; run++) {
-    ours.push(await startOnce(skein, `run${run}`))
-    theirs.push(await startOnce(swarm, `run${run}`))
-    process.stderr.write(`start: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
+    ours.push(await startOnce(skein, `run${run}`, network))
+    theirs.push(await startOnce(swarm, `run${run}`, network))
+    process.stderr.write(`${figure}: skein ${ours[run]} s, Swarm ${theirs[run]} s\n`)
   }
   const [ourMedian, theirMedian] = [ours, theirs].map((seconds) => Math.round(median(seconds) * 100) / 100) as [number, number]
-  // By default only skein's containers have names, for which the engine sets up a resolver in each of them.
-  const alike = await rowsOrFault('the same on equal networks', async () => [
-    timesRival(
-      'the same, both without names: skein on the default bridge (s)',
-      await startOnce(skein, 'bare', 'bare'),
-      theirMedian,
-      1,
-      'less',
-    ),
-    timesRival(
-      'the same, both with names: Swarm on an overlay network (s)',
-      ourMedian,
-      await startOnce(swarm, 'names', 'names'),
-      1,
-      'less',
-    ),
-  ])
-  return [timesRival(figures.start, ourMedian, theirMedian, 1, 'less'), ...alike]
+  return timesRival(figures[figure], ourMedian, theirMedian, 1, 'less')
 }
 
 /** Both sides lose their leader at the same moment. They mostly wait, so they do not disturb each other. */
@@ -143,8 +129,12 @@ async function failoverRow(fault: 'killed' | 'cut'): Promise<Row> {
 
 const rows: Row[] = []
 for (const name of chosen)
-  rows.push(...(await rowsOrFault(figures[name], async () => (name === 'start' ? await startRows() : [await failoverRow(name)]))))
+  rows.push(
+    ...(await rowsOrFault(figures[name], async () => [
+      await (name === 'start' || name === 'network' ? startRow(name) : failoverRow(name)),
+    ])),
+  )
 print({ machine: before, rows }, format, [
-  `Rival: Docker Swarm. Both sides have three managers and default settings, with all files on tmpfs. The start is the median of ${runs} runs; a side on another network runs once. Each fault is made once, with ${failoverReplicas} replicas.`,
+  `Rival: Docker Swarm. Both sides have three managers and default settings, with all files on tmpfs. The start is the median of ${runs} runs. Each fault is made once, with ${failoverReplicas} replicas.`,
 ])
 process.exit(rows.every(({ ok }) => ok) ? 0 : 1)

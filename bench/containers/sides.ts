@@ -6,7 +6,7 @@ import { upInLab } from '../../test/support/lab-peer.js'
 export type Engines = readonly [leader: TestEngine, second: TestEngine, third: TestEngine]
 
 export interface Side {
-  /** Besides its default, skein has the network `bare` (the engine's default bridge), and Swarm has `names` (an overlay). */
+  /** Each side has one more network, named `own`. */
   create(name: string, replicas: number, network?: string): Promise<void>
   remove(name: string): Promise<void>
   /** Kills all of the first node's daemons. That node leads. */
@@ -27,7 +27,7 @@ export const formSkein: Former = async ([leader, ...others], image) => {
   await eventually('three managers vote', async () =>
     (await client.nodes.list()).items.every(({ raft }) => raft !== undefined && raft !== 'learner'),
   )
-  await client.networks.create({ name: 'bare', engine: { existing: 'bridge' } })
+  await client.networks.create({ name: 'own' })
   return {
     create: async (name, replicas, network = 'default') =>
       void (await client.services.create({
@@ -54,7 +54,7 @@ export const formSwarm: Former = async ([leader, ...others], Image) => {
     'three managers are ready',
     async () => (await docker.listNodes()).filter((node) => node.Status?.State === 'ready' && node.ManagerStatus).length === 3,
   )
-  await docker.createNetwork({ Name: 'names', Driver: 'overlay' })
+  await docker.createNetwork({ Name: 'own', Driver: 'overlay' })
   const ContainerSpec = { Image, Args: command, StopSignal: 'SIGKILL' }
   return {
     create: async (Name, Replicas, Target) =>
