@@ -8,6 +8,8 @@ export interface NetworkBridge {
   /** The name of the network interface. */
   readonly device: string
   readonly subnet: Subnet
+  /** The engine's default bridge. It has no resolver, and its foreign containers must not reach services. */
+  readonly isShared?: boolean
 }
 
 export interface NamedContainer {

@@ -2,6 +2,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import t from 'tap'
@@ -29,9 +30,21 @@ t.teardown(async () => {
 const idle = ['sh', '-c', 'trap exit TERM; sleep 1000 & wait']
 
 /** Creates a service and waits until its task is in `state`. */
-async function run(name: string, task: ServiceSpec['task'], state = 'running', node = b): Promise<Task> {
+async function run(
+  name: string,
+  task: ServiceSpec['task'],
+  state = 'running',
+  node = b,
+  ports: ServiceSpec['ports'] = [],
+): Promise<Task> {
   const placement = { constraints: [`node.id == ${node.id}`] }
-  await a.services.create({ name, task: { image: 'busybox', command: idle, ...task }, placement, restart: { when: 'none' } })
+  await a.services.create({
+    name,
+    task: { image: 'busybox', command: idle, ...task },
+    ports,
+    placement,
+    restart: { when: 'none' },
+  })
   return await eventually(`${name} is ${state}`, async () => {
     const [found] = (await a.tasks.list({ service: name })).items
     if (found?.observed !== state && found?.exhausted) throw new Error(`${name} is ${found.observed}: ${found.why}`)
@@ -228,6 +241,43 @@ t.test('containers find each other by name and alias, on shared networks only', 
   t.equal(await inside('shop_web', ['db', 'shop_db', 'tasks.db'].map(resolve).join(';')), '1\n1\n1')
   t.equal(await inside('neighbour', resolve('db')), '0')
   t.has(await docker.getNetwork('back').inspect(), { Internal: true, IPAM: { Config: [{ IPRange: '172.30.0.0/25' }] } })
+})
+
+t.test('one peer serves names on the default bridge, to its own containers only', async (t) => {
+  const command = ['httpd', '-f', '-h', '/etc']
+  const serve = (name: string, node: typeof a, ports: ServiceSpec['ports'] = []) =>
+    run(name, { command, stopSignal: 'SIGKILL', container: { hostname: name } }, 'running', node, ports)
+  const tasks = await Promise.all([serve('near', b, [{ target: 80, published: 8090, mode: 'host' }]), serve('far', a)])
+  const [near, far] = await Promise.all(tasks.map(({ id, name }) => docker.getContainer(`${name}.${id}`).inspect()))
+  t.strictSame([near?.HostConfig.NetworkMode, far?.HostConfig.NetworkMode?.split('-')[0]], ['bridge', 'skein_default'])
+  t.equal(await inside('near', 'wget -qO- http://far/hostname'), 'far')
+  t.equal(await inside('far', 'wget -qO- http://near/hostname'), 'near')
+  t.equal(await (await fetch('http://127.0.0.1:8090/hostname')).text(), 'near\n', 'a port in host mode answers')
+
+  const address = await inside('near', "nslookup -type=a far. | sed -n 's/^Address: //p'")
+  t.match(address, /^172\.17\.25[45]\.\d+$/)
+  const Cmd = ['sh', '-c', `wget -qO- http://far/hostname || wget -qO- http://${address}/hostname`]
+  const foreign = await docker.createContainer({ Image: 'busybox', Cmd, HostConfig: { Dns: near?.HostConfig.Dns } })
+  await foreign.start()
+  t.equal((await foreign.wait()).StatusCode, 1)
+  await foreign.remove()
+})
+
+t.test('a port that another program holds ends the wait, in both modes', async (t) => {
+  const placement = { constraints: [`node.id == ${b.id}`] }
+  for (const [mode, published] of [
+    ['host', 8091],
+    ['ingress', 8092],
+  ] as const) {
+    const holder = createServer().listen(published)
+    t.teardown(() => holder.close())
+    const spec = { name: mode, task: { image: 'busybox', command: idle }, ports: [{ target: 80, published, mode }], placement }
+    await t.rejects(a.services.create({ ...spec, restart: { delayMs: 100 } }, { wait: true }), {
+      code: 'ERR_SKEIN_TASK_REJECTED',
+      message: new RegExp(`on b: .*${published}`),
+    })
+    await a.services.remove(mode)
+  }
 })
 
 t.test('a container that cannot run says why', async (t) => {

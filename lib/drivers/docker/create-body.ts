@@ -107,7 +107,8 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     ExtraHosts: container.hosts,
     Dns: around.dnsServers ?? container.dns?.servers,
     DnsSearch: container.dns?.search,
-    DnsOptions: container.dns?.options,
+    // A service's name must win over the machine's search domains. The engine's resolver sets the same option.
+    DnsOptions: around.network?.bridge?.isShared ? ['ndots:0'] : container.dns?.options,
     Devices: container.devices?.map(deviceOf),
     ShmSize: container.shmBytes,
     OomScoreAdj: container.oomScoreAdj,

@@ -11,11 +11,12 @@ import { LogShelf } from '../log-shelf.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerUnit } from './container-unit.js'
 import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf, type Surroundings } from './create-body.js'
+import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { DockerStore } from './image-store.js'
 import { label, ofNode } from './labels.js'
-import { Names } from './names.js'
+import { Names, type Naming } from './names.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
@@ -73,6 +74,7 @@ class DockerDriver {
   readonly #store: DockerStore
   readonly #watch: EngineWatch
   readonly #networks: Networks
+  readonly #defaultBridge: DefaultBridge
   readonly #names: Names
   readonly #files: PayloadFiles
   readonly #guard: ContainerGuard
@@ -92,6 +94,7 @@ class DockerDriver {
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
     this.#networks = new Networks(this.#engine, host.node, settings.pools)
+    this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket)
@@ -132,7 +135,7 @@ class DockerDriver {
         if (found === undefined || found.State.Status === 'created') continue
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         this.#tasks.add(task.id)
-        await this.#rejoin(task)
+        await this.#rejoin(task, found)
         units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
       }
     } catch (error) {
@@ -155,6 +158,7 @@ class DockerDriver {
     clearTimeout(timer)
     this.#engine.close()
     this.#watch.stop()
+    this.#defaultBridge.close()
     await this.#guard.close()
   }
 
@@ -169,7 +173,7 @@ class DockerDriver {
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds } = this.#store.mountsOf(task)
-      const { networks, dnsServers } = await this.#names.join(task, await this.#networks.join(task), info)
+      const { networks, dnsServers } = await this.#join(task, info, this.#names.obstacle === undefined)
       const files = await this.#files.write(task)
       const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
       const around = {
@@ -185,7 +189,7 @@ class DockerDriver {
       }
       id = await this.#inTurn(() => this.#create(task, around, signal))
       if (dir === undefined || task.spec.selfFenceAfterMs !== undefined) {
-        const own = dir === undefined ? networks.filter((_, at) => task.spec.networks[at]?.engine?.existing === undefined) : []
+        const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
         this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
       }
       for (const network of networks.slice(1))
@@ -203,11 +207,17 @@ class DockerDriver {
     }
   }
 
+  /** The default bridge has no aliases, so it is used only if the node serves names there. */
+  async #join(task: Assigned, info: EngineInfo, mayShare: boolean): Promise<Naming> {
+    const shared = mayShare && !hidesBridges(info) ? await this.#defaultBridge.attachmentOf(task) : undefined
+    const naming = shared && (await this.#names.join(task, [shared], info))
+    return naming?.dnsServers === undefined ? await this.#names.join(task, await this.#networks.join(task), info) : naming
+  }
+
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
-  async #rejoin(task: Assigned): Promise<void> {
+  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<void> {
     try {
-      const networks = await this.#networks.join(task)
-      if (this.#watch.info !== undefined) await this.#names.join(task, networks, this.#watch.info)
+      await this.#join(task, this.#watch.info ?? (await this.#ready()), HostConfig.NetworkMode === defaultBridgeName)
     } catch (error) {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
     }
@@ -294,12 +304,14 @@ class DockerDriver {
   #failed(): void {
     this.#hasLeftovers = true
     this.#networks.forget()
+    this.#defaultBridge.forget()
     void this.#watch.check()
   }
 
   #checked(hasChanged: boolean): void {
     const { trouble } = this.#watch.status
     if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node takes no containers: ${trouble}`)
+    if (hasChanged) this.#defaultBridge.forget()
     if (hasChanged) this.#host.statusChanged()
     if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
   }

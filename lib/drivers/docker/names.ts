@@ -8,7 +8,7 @@ import type { ContainerPhase } from './container-unit.js'
 import type { Attachment } from './create-body.js'
 import { type EngineInfo, hidesBridges } from './engine-watch.js'
 
-interface Naming {
+export interface Naming {
   readonly networks: readonly Attachment[]
   readonly dnsServers?: readonly string[]
 }
@@ -28,7 +28,9 @@ export class Names {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }
-    const { next, forwardTo } = planServers(task, await machineServers())
+    const machine = await machineServers()
+    // Without the engine's resolver there must be no next server: musl asks all servers at once and takes the first answer.
+    const { next, forwardTo } = bridges[0].isShared ? { next: [], forwardTo: machine } : planServers(task, machine)
     const container = { service: task.service, bridges, forwardTo }
     try {
       if (hidesBridges(info)) throw new Error('the bridges of Docker Desktop and of a rootless engine are out of reach')

@@ -97,8 +97,10 @@ export class VirtualNetwork implements NetworkView {
     const { context, dns } = this.#world
     const isDns = 'port' in match && match.address === dnsAddressOf(this.bridge)
     const at = listener.address() as AddressInfo
-    const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> =>
-      this.#destinationOf('port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at))
+    const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
+      if (this.bridge.isShared && !(await this.#isTask(address))) return undefined
+      return this.#destinationOf('port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at))
+    }
     const forward = async (client: Socket): Promise<void> => {
       const to = await destinationOf(client.remoteAddress, client.remotePort)
       if (to === undefined) reset(client)
@@ -111,6 +113,12 @@ export class VirtualNetwork implements NetworkView {
       })
     else if (isDns) dns.serveUdp(listener)
     else forwardUdp(context, listener, ({ address, port }) => destinationOf(address, port))
+  }
+
+  async #isTask(address: string): Promise<boolean> {
+    const { containers } = this.#world
+    await containers.waitFor(address)
+    return containers.at(address) !== undefined
   }
 
   async #lookUp(from: VirtualPort, listener: AddressInfo): Promise<VirtualPort | undefined> {

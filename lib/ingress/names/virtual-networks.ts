@@ -89,10 +89,10 @@ export class VirtualNetworks implements ProxyPart {
     return network
   }
 
-  /** A client that skein did not start sees only the network on which it asks. */
+  /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
   #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
     const task = this.#containers.at(client)
-    const networks = (task?.bridges ?? [asked]).flatMap(({ device }) => this.#networks.get(device) ?? [])
+    const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
     const found = resolveName(name, task ? { task, networks } : { networks }, this.#context.routes)
     return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
   }
