@@ -40,7 +40,7 @@ if (obstacle !== undefined) {
   process.exit(0)
 }
 
-const lab = await enterLab()
+const lab = await enterLab({ isMeasuring: true })
 const before = machine()
 const tag = `${(await lab.startRegistry()).address}/bench:1`
 let isPushed = false

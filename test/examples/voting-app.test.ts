@@ -1,11 +1,12 @@
 /** The voting app on two machines with engines, driven by the command line. The manager has no engine. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
-import { enterLab, eventually, type TestEngine } from '../support/engine.js'
+import { enterLab, eventually, nodeVolumes, type TestEngine } from '../support/engine.js'
 
 const lab = await enterLab()
 t.setTimeout(600_000)
@@ -17,13 +18,22 @@ const [first, second, registry] = await Promise.all([
   lab.startRegistry({ user: 'ci', password: 'secret' }),
 ])
 const base = 'node:22-alpine'
-await first.importNode(base)
+await first.importBusybox(base)
 // Both machines get the very same base image, as they would from Docker Hub.
 await once((await second.docker.loadImage(await first.docker.getImage(base).get())).resume(), 'end')
 const dir = lab.dir()
 const manager = await createPeer({ dir, listen: `${lab.here.address}:0` })
 t.teardown(() => manager.stop())
 await manager.registries.login({ registry: registry.address, username: 'ci', password: 'secret' })
+
+const override = `${lab.dir()}/override.json`
+const settings = {
+  volumes: nodeVolumes(),
+  deploy: { update_config: { monitor: '200ms' }, rollback_config: { monitor: '200ms' } },
+}
+const services = Object.fromEntries(['vote', 'queue', 'worker', 'db', 'result'].map((name) => [name, settings]))
+writeFileSync(override, JSON.stringify({ services }))
+const deploy = `stack deploy -c compose.yaml -c ${override} voting`
 
 async function skein(line: string, variables = {}): Promise<string> {
   const env = { PATH: process.env.PATH, REGISTRY: registry.address, ...variables }
@@ -67,7 +77,7 @@ t.test(
   { timeout: 600_000 },
   async (t) => {
     const victim = await up('first', first)
-    await skein('stack deploy -c compose.yaml voting')
+    await skein(deploy)
     await up('second', second)
     t.match(await vote(first, 'Tea'), '<li>Tea: ')
     const images = (await running()).map(({ image }) => image)
@@ -86,7 +96,7 @@ t.test(
       'the second node runs the same digests',
     )
 
-    await skein('stack deploy -c compose.yaml voting', { OPTIONS: 'Hills,Sea' })
+    await skein(deploy, { OPTIONS: 'Hills,Sea' })
     t.match(await page(second, ':8080/', '<h1>'), 'Hills or Sea')
     await skein('service rollback voting_vote')
     t.match(await page(second, ':8080/', '<h1>'), 'Tea or Coffee')

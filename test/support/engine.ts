@@ -18,9 +18,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { isolate, labAddress, labObstacle } from './lab.js'
 
+/** An engine runs several short Go programs for each container. These settings save a quarter of their processor time. */
+const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
+
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
-export async function enterLab(): Promise<Lab> {
+export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   const obstacle = labObstacle()
+  if (!isMeasuring) Object.assign(process.env, frugalGo)
   if (obstacle === undefined) return new Lab(isolate())
   console.log(`TAP version 14\nok 1 - tests with a Docker engine # SKIP ${obstacle}\n1..1`)
   process.exit(0)
@@ -186,20 +190,6 @@ export class TestEngine {
     if (this.#process !== undefined) await end(this.#process, signal)
   }
 
-  /** Imports an image with all of busybox's commands. */
-  importBusybox(name = 'busybox:latest', options: ImageOptions = {}): Promise<void> {
-    return this.#import(name, options, {})
-  }
-
-  /** Imports an image with busybox and the running `node`. */
-  importNode(name = 'node:latest', options: ImageOptions = {}): Promise<void> {
-    const libraries = execFileSync('ldd', [process.execPath], { encoding: 'utf8' }).match(/\/\S+/g) ?? []
-    return this.#import(name, options, {
-      '/bin/node': process.execPath,
-      ...Object.fromEntries(libraries.map((path) => [path, path])),
-    })
-  }
-
   /** All containers, volumes and networks, except the engine's predefined networks. */
   async leftovers(): Promise<string[]> {
     const { docker } = this
@@ -211,17 +201,14 @@ export class TestEngine {
     ]
   }
 
-  async #import(
-    name: string,
-    { files = {}, changes = [] }: ImageOptions,
-    copies: Readonly<Record<string, string>>,
-  ): Promise<void> {
+  /** Imports an image with all of busybox's commands. */
+  async importBusybox(name = 'busybox:latest', { files = {}, changes = [] }: ImageOptions = {}): Promise<void> {
     const root = newDir()
     const place = (path: string): string => {
       mkdirSync(dirname(join(root, path)), { recursive: true })
       return join(root, path)
     }
-    for (const [path, source] of Object.entries({ '/bin/busybox': '/bin/busybox', ...copies })) copyFileSync(source, place(path))
+    copyFileSync('/bin/busybox', place('/bin/busybox'))
     for (const command of execFileSync('busybox', ['--list'], { encoding: 'utf8' }).trim().split('\n'))
       if (command !== 'busybox') symlinkSync('busybox', join(root, 'bin', command))
     const users = { '/etc/passwd': 'root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n', '/etc/group': 'root:x:0:\n' }
@@ -242,6 +229,12 @@ export class TestEngine {
     rmSync(root, { recursive: true })
     if (answer.includes('"error"')) throw new Error(`importing ${name} failed: ${answer}`)
   }
+}
+
+/** Compose volumes that put the running `node` into a container. An image that holds it takes many seconds to copy and push. */
+export function nodeVolumes(): readonly string[] {
+  const libraries = execFileSync('ldd', [process.execPath], { encoding: 'utf8' }).match(/\/\S+/g) ?? []
+  return [`${process.execPath}:/bin/node:ro`, ...libraries.map((path) => `${path}:${path}:ro`)]
 }
 
 function newDir(): string {

@@ -63,7 +63,8 @@ function skein(line: string, input = ''): Promise<{ code: unknown; text: string 
 
 function specOf(name: string, task: ServiceSpec['task'], script = 'cat /version', more: Partial<ServiceSpec> = {}): ServiceSpec {
   const command = ['sh', '-c', `echo "$(${script})"; exec sleep 1000`]
-  return { name, task: { command, stopSignal: 'SIGKILL', container: { networkMode: 'none' }, ...task }, ...more }
+  // A container without a network namespace is the cheapest to start.
+  return { name, task: { command, stopSignal: 'SIGKILL', container: { networkMode: 'host' }, ...task }, ...more }
 }
 
 const on = ({ id }: { readonly id: string }) => ({ placement: { constraints: [`node.id == ${id}`] } })

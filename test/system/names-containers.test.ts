@@ -11,7 +11,7 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, dockerDriver } from '../../lib/index.js'
 import { answer, readQuery } from '../../lib/ingress/names/dns-messages.js'
-import { enterLab, eventually, type TestEngine } from '../support/engine.js'
+import { enterLab, eventually, nodeVolumes, type TestEngine } from '../support/engine.js'
 
 const lab = await enterLab()
 t.setTimeout(900_000)
@@ -218,10 +218,11 @@ t.test('no rule outlasts its network', long, async (t) => {
 })
 
 t.test('the voting app works through each node, with every call crossing to another node', long, async (t) => {
-  await a.importNode('node:22-alpine')
+  await a.importBusybox('node:22-alpine')
   await copyImage('node:22-alpine')
+  const volumes = nodeVolumes()
   const nodes = { vote: 'a', queue: 'b', worker: 'c', db: 'a', result: 'b' }
-  const services = Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { deploy: on(node) }]))
+  const services = Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { deploy: on(node), volumes }]))
   await deploy('voting', { services }, '-c compose.yaml ')
   const page = async ({ machine }: TestEngine, path: string, method = 'GET') =>
     (await fetch(`http://${machine.address}${path}`, { method, headers: { connection: 'close' } })).text()
