@@ -9,7 +9,7 @@
  *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
  * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
  */
-import { diedNodeMessage, type Node, type NodeState } from '../model/node.js'
+import { diedNodeMessage, lateDeath, type Node, type NodeState } from '../model/node.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 
@@ -185,10 +185,10 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
     return { state: 'same', message: '', isSilence: false, nextMs: atMs }
   }
   if (nowMs < listenUntilMs) return { state: 'same', message: '', isSilence: false, nextMs: listenUntilMs }
-  const dead = deathOf(signs, settings, isHeardSince)
-  if (dead !== undefined && nowMs >= dead.atMs) return certain('down', dead.message)
+  const deadAtMs = deathAtMs(signs, settings, isHeardSince)
+  if (deadAtMs !== undefined && nowMs >= deadAtMs) return certain('down', deathMessage(given, nowMs))
   const quiet = silenceOf(signs, settings, nowMs)
-  const nextMs = earlier(dead?.atMs, quiet.nextMs)
+  const nextMs = earlier(deadAtMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
     // Several accusers rule out a fault of the leader's own link. The brake still applies unless the machine refused a dial.
     const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
@@ -211,22 +211,25 @@ function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: He
 }
 
 /** When the node's process counts as dead, if its machine refused a connection and the node has not made contact since. */
-function deathOf(
+function deathAtMs(
   { session, silentFromMs, ended, member }: Signs,
   settings: HeartbeatSettings,
   isHeardSince: (atMs: number) => boolean,
-): { readonly atMs: number; readonly message: string } | undefined {
+): number | undefined {
   if (member?.state === 'failed' && member.isRefused && member.accusers >= 2 && !isHeardSince(member.sinceMs)) {
     // A worker behind NAT refuses all dials but still sends heartbeats, so wait for its next heartbeat.
     const isLinked = session === 'registered' && ended === undefined
-    return {
-      atMs: isLinked ? Math.max(member.sinceMs, silentFromMs + 1.5 * settings.heartbeatMs) : member.sinceMs,
-      message: messages.dead,
-    }
+    return isLinked ? Math.max(member.sinceMs, silentFromMs + 1.5 * settings.heartbeatMs) : member.sinceMs
   }
   if (ended === undefined || !ended.isConfirmed || isHeardSince(ended.atMs)) return undefined
   const waitMs = provenDeadMs(ended.evidence, settings)
-  return waitMs === undefined ? undefined : { atMs: ended.atMs + waitMs, message: messages.dead }
+  return waitMs === undefined ? undefined : ended.atMs + waitMs
+}
+
+/** The time that a new leader has waited for a dead node counts towards the wait for that node's containers. */
+function deathMessage({ session, heardMs, member }: Signs, nowMs: number): string {
+  const hasWaited = member?.state === 'failed' && nowMs - Math.max(member.sinceMs, heardMs) >= lateDeath.afterMs
+  return session === 'expected' && hasWaited ? lateDeath.message : messages.dead
 }
 
 /** The verdict from silence alone: unchanged within the grace period, then degraded, and down after the pause tolerance. */

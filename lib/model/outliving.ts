@@ -1,5 +1,5 @@
 /** Containers outlive their peer, so the cluster waits for the peer before it replaces them. Pure. */
-import { diedNodeMessage, keptNodeMessage, type Node } from './node.js'
+import { diedNodeMessage, keptNodeMessage, lateDeath, type Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { isTerminal, rank, type Task, type TaskState } from './task.js'
 
@@ -23,5 +23,6 @@ export function awaitedUntilMs(task: Task, template: Template, node: Node | unde
   if (task.desired !== 'running' || !outlivesPeer(template, task.observed)) return undefined
   if (node?.state !== 'down' || node.availability === 'drain' || node.isEphemeral === true) return undefined
   if (node.message === keptNodeMessage) return node.stateAtMs + keptWaitMs
+  if (node.message === lateDeath.message) return node.stateAtMs + containerWaitMs - lateDeath.afterMs
   return node.message === diedNodeMessage ? node.stateAtMs + containerWaitMs : undefined
 }

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { judgeNodes, type Member, type Signs, type Verdicts } from '../../lib/dispatcher/node-verdicts.js'
-import type { NodeState } from '../../lib/model/node.js'
+import type { Node, NodeState } from '../../lib/model/node.js'
+import { awaitedUntilMs } from '../../lib/model/outliving.js'
+import type { Task } from '../../lib/model/task.js'
 import type { Evidence } from '../../lib/overlay/transport/transport.js'
 
 const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 30_000 }
@@ -264,6 +266,16 @@ t.test('nodes that are down already count neither as nodes nor as losses', async
     judge(30_000, [...old, { heardMs: 0 }, {}, {}]).changes.map(({ node, state }) => [node, state]),
     [['n0005', 'down']],
   )
+})
+
+t.test("containers are awaited for 5 s in all, also if a new leader's grace period came first", async (t) => {
+  const task = { desired: 'running', observed: 'running' } as Task
+  const awaitedMs = (sinceMs: number, nowMs: number) => {
+    const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs, heardMs: 8_000 } as const
+    const [verdict] = judge(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
+    return awaitedUntilMs(task, { image: 'web', selfFenceAfterMs: undefined }, { ...verdict, stateAtMs: nowMs } as unknown as Node)
+  }
+  t.strictSame([awaitedMs(9_900, 13_000), awaitedMs(10_100, 10_100)], [15_000, 15_100])
 })
 
 t.test('a failure report from before the term counts once the node has had time to register', async (t) => {
