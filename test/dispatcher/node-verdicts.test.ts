@@ -273,7 +273,10 @@ t.test("containers are awaited for 5 s in all, also if a new leader's grace peri
   const awaitedMs = (sinceMs: number, nowMs: number) => {
     const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs, heardMs: 8_000 } as const
     const [verdict] = judge(nowMs, [{ state: 'unknown', session: 'expected', heardMs: 10_000, member }]).changes
-    return awaitedUntilMs(task, { image: 'web', selfFenceAfterMs: undefined }, { ...verdict, stateAtMs: nowMs } as unknown as Node)
+    return awaitedUntilMs(task, { image: 'web', selfFenceAfterMs: undefined }, {
+      ...verdict,
+      stateAtMs: nowMs,
+    } as unknown as Node)
   }
   t.strictSame([awaitedMs(9_900, 13_000), awaitedMs(10_100, 10_100)], [15_000, 15_100])
 })

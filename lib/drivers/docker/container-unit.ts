@@ -1,6 +1,5 @@
 /** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
 
-import { finished } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { deferred } from '../../base/deferred.js'
@@ -162,10 +161,8 @@ export class ContainerUnit implements Unit {
     let lostAtMs: number | undefined
     while (!engine.isClosed) {
       try {
-        if (lostAtMs === undefined) {
-          const exit = await engine.stream('POST', `${this.#path}/wait`).catch(ignoring(404))
-          if (exit !== undefined) await finished(exit.resume())
-        }
+        if (lostAtMs === undefined)
+          await engine.call('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(404))
         // A starting engine accepts connections long before it answers.
         const deadline =
           lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }

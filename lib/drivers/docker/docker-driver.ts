@@ -22,8 +22,8 @@ import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } f
 import { PayloadFiles } from './payload-files.js'
 
 /**
- * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads for the first
- * container. Containers survive a crash of the peer, and its next start takes them over. See docs/containers.md.
+ * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads on first
+ * use. Containers survive a crash of the peer, and its next start takes them over. See docs/containers.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
@@ -169,7 +169,7 @@ class DockerDriver {
     try {
       const info = await this.#ready()
       admit(task, info, this.#settings)
-      await this.#engine.client()
+      await this.#engine.requireClient()
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds } = this.#store.mountsOf(task)

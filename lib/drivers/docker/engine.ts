@@ -1,8 +1,8 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
 
-import { Agent, get, type IncomingMessage } from 'node:http'
+import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
-import { json } from 'node:stream/consumers'
+import { text } from 'node:stream/consumers'
 import { inspect } from 'node:util'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
@@ -21,11 +21,11 @@ export interface EngineVersion {
 export interface EngineRequest {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
   readonly body?: object
-  /** A tar archive to send instead of `body`. */
+  /** A tar archive that `stream` sends instead of `body`. */
   readonly file?: Readable
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal | undefined
-  /** For a stream, the deadline covers only its opening. Default two minutes. */
+  /** For a stream, the deadline covers only its opening. Default two minutes; Infinity for none. */
   readonly timeoutMs?: number
 }
 
@@ -37,6 +37,8 @@ const newestMinor = 47
 const requestTimeoutMs = 120_000
 /** dockerode formats each request for its debug log, even if that is off. The agent would bring in every open socket. */
 const opaque = { [inspect.custom]: () => 'Agent' }
+/** A computed name keeps an app's bundler from requiring the optional package. */
+const clientName = ['docker', 'ode'].join('')
 const successes = { 101: true, 200: true, 201: true, 204: true, 304: true }
 
 /** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -67,6 +69,7 @@ export class Engine {
   readonly #agent = Object.assign(new Agent({ keepAlive: false }), opaque)
   #api: string | undefined
   #client: { readonly api: string; readonly docker: Dockerode } | undefined
+  #clientUrl: string | undefined
   #version: EngineVersion | undefined
   #isClosed = false
 
@@ -100,26 +103,40 @@ export class Engine {
     return this.#client.docker
   }
 
-  /** A GET that works without dockerode, so that a peer that runs no container never pays for loading it. */
+  /** Checks for dockerode without loading it, if possible. @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
+  async requireClient(): Promise<void> {
+    try {
+      this.#clientUrl ??= import.meta.resolve(clientName)
+    } catch {
+      await this.client() // the package is missing, or a bundle has no `import.meta`
+    }
+  }
+
   read<T>(path: string, request: EngineRequest = {}): Promise<T> {
+    return this.call('GET', path, request)
+  }
+
+  /** Exchanges JSON without dockerode, whose loading would delay a node's first container by a quarter of a second. */
+  call<T = unknown>(method: 'GET' | 'POST' | 'DELETE', path: string, request: EngineRequest = {}): Promise<T> {
     const prefix = path === '/version' || this.#api === undefined ? '' : `/v${this.#api}`
     return this.#within(request, async (signal) => {
       const options = {
+        method,
         socketPath: this.socket,
         path: prefix + withQuery(path, request),
-        headers: request.headers,
+        headers: { 'Content-Type': 'application/json', ...request.headers },
         agent: this.#agent,
         signal,
       }
-      const response = await new Promise<IncomingMessage>((resolve, reject) => get(options, resolve).on('error', reject))
-      const body = (await json(response)) as T & { message?: string }
-      if (response.statusCode === 200) return body
-      throw Object.assign(new Error(body.message), { statusCode: response.statusCode })
+      const response = await new Promise<IncomingMessage>((resolve, reject) =>
+        httpRequest(options, resolve).on('error', reject).end(JSON.stringify(request.body)),
+      )
+      const { statusCode = 0 } = response
+      const answer = await text(response)
+      const body = /^(?:[[{]|null)/.test(answer) ? JSON.parse(answer) : undefined
+      if (statusCode in successes && (body !== undefined || method !== 'GET')) return body as T
+      throw Object.assign(new Error(body?.message ?? answer), { statusCode })
     })
-  }
-
-  call<T = unknown>(method: 'POST' | 'DELETE', path: string, request: EngineRequest = {}): Promise<T> {
-    return this.#dial({ method }, path, request)
   }
 
   /** Opens a response as a stream. The caller destroys it. */
@@ -168,7 +185,7 @@ export class Engine {
     signal?.throwIfAborted()
     const over = new AbortController()
     const abort = (): void => over.abort()
-    const timer = setTimeout(abort, timeoutMs).unref()
+    const timer = Number.isFinite(timeoutMs) ? setTimeout(abort, timeoutMs).unref() : undefined
     signal?.addEventListener('abort', abort)
     try {
       return await abortable(send(over.signal), over.signal, 'engine request')
@@ -203,10 +220,8 @@ function withQuery(path: string, { query }: EngineRequest): string {
 }
 
 async function loadDockerode(): Promise<typeof Dockerode> {
-  // A computed name keeps an app's bundler from requiring the optional package.
-  const name = ['docker', 'ode'].join('')
   try {
-    return ((await import(name)) as { default: typeof Dockerode }).default
+    return ((await import(clientName)) as { default: typeof Dockerode }).default
   } catch (cause) {
     if (!String((cause as NodeJS.ErrnoException).code).endsWith('MODULE_NOT_FOUND')) throw cause
     const words =
