@@ -10,7 +10,7 @@ import type { Logger } from '../base/logger.js'
 import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
-import { changesHealth, effectiveHealth, failingWords } from '../model/health.js'
+import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startingMessage } from '../model/health.js'
 import { type DesiredState, isTerminal, neverStartedMessage } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
@@ -221,7 +221,7 @@ export class TaskRunner {
       const act = next(this.#report.state, desired, this.#unit !== undefined)
       switch (act.type) {
         case 'advance':
-          await this.#observed({ state: act.to, message: act.to })
+          await this.#observed({ state: act.to, message: act.to === 'starting' ? startingMessage(this.#check) : act.to })
           break
         case 'prepare':
           await this.#learned(await this.#prepare())
@@ -298,10 +298,14 @@ export class TaskRunner {
     }
   }
 
+  get #check(): HealthCheck | undefined {
+    return effectiveHealth(this.#options.task.spec.health, this.#unit?.imageHealth)
+  }
+
   /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
   async #watchHealth(unit: Unit, from: 'starting' | 'healthy'): Promise<HealthResult | undefined> {
-    const { task, node, clock } = this.#options
-    const check = effectiveHealth(task.spec.health, unit.imageHealth)
+    const { node, clock } = this.#options
+    const check = this.#check
     if (check === undefined) return undefined
     const result = await watchHealth(
       { unit, spec: assignedOf(this.task, node).spec, check, clock, onProbe: (fault) => this.#probed(fault) },

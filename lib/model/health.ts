@@ -55,6 +55,19 @@ export function healthDeadlineMs(check: HealthCheck | undefined): number {
   return check === undefined || check.disabled ? 0 : startAllowanceMs(healthTimes(check)) + reportMs
 }
 
+/** The message of a starting task. Only the node knows the check of an image, so the leader reads the time from here. */
+export function startingMessage(check: HealthCheck | undefined): string {
+  return check === undefined
+    ? 'starting'
+    : `starting; its health check allows ${Math.ceil(startAllowanceMs(healthTimes(check)) / 1000)} s`
+}
+
+/** Like `healthDeadlineMs`, for the check that a starting task's node has reported. */
+export function reportedDeadlineMs({ message }: Pick<Reported, 'message'>): number {
+  const seconds = /^starting; its health check allows (\d{1,12}) s$/.exec(message)?.[1]
+  return seconds === undefined ? 0 : Number(seconds) * 1000 + reportMs
+}
+
 /** The prefix of the message of a running task whose last probe failed. */
 export const failingWords = 'fails its health check'
 

@@ -4,7 +4,7 @@
  */
 
 import type { Op } from '../model/command.js'
-import { isFailing } from '../model/health.js'
+import { isFailing, reportedDeadlineMs } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
@@ -82,7 +82,7 @@ function meets(run: Run, condition: Required<Dependency>['condition']): boolean 
   const isUp = (task: Task): boolean => {
     if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
     // A task with a health check stays `starting` until it is healthy.
-    return task.observed === 'running' || (task.observed === 'starting' && run.spec.task.health !== undefined)
+    return task.observed === 'running' || (task.observed === 'starting' && reportedDeadlineMs(task) > 0)
   }
   return run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
 }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { startingMessage } from '../../lib/model/health.js'
 import { newTry } from '../../lib/orchestrator/index.js'
 import { JobCluster } from './job-cluster.js'
 
@@ -27,6 +28,35 @@ await t.test('a service waits for a dependency to exist and to run, and later re
   cluster.end(web, 'failed')
   cluster.settleWithin()
   t.same(cluster.picture(web), ['1.1 shutdown failed', '1.2 running running'])
+})
+
+/** Reports the service's newest task as starting, with a check that only its image has. */
+function startSlowly(cluster: JobCluster, id: string): void {
+  const message = startingMessage({ command: ['check'], startPeriodMs: 300_000 })
+  cluster.plan()
+  cluster.apply({ op: 'tasks.observe', updates: [{ task: cluster.tasks(id).at(-1)!.handle, state: 'starting', message }] })
+  cluster.plan()
+}
+
+await t.test("`service_started` does not wait for an image's health check", async (t) => {
+  const cluster = new JobCluster()
+  const web = cluster.service('web', { dependsOn: ['db'] })
+  startSlowly(cluster, cluster.service('db'))
+  t.equal(cluster.tasks(web).length, 1)
+})
+
+await t.test("an image's health check extends the default deadline of a rollout, but not a given deadline", async (t) => {
+  for (const [given, allowedMs] of [
+    [{}, 405_000],
+    [{ progressDeadlineMs: 20_000 }, 20_000],
+  ] as const) {
+    const cluster = new JobCluster()
+    const db = cluster.service('db')
+    cluster.settleWithin()
+    cluster.update(db, { task: { command: ['new'] }, update: { order: 'start-first', ...given } })
+    startSlowly(cluster, db)
+    t.equal(cluster.tables.service(db)?.rollout?.deadlineAtMs, cluster.nowMs + allowedMs)
+  }
 })
 
 await t.test("an update waits for the dependency's new run while the old tasks serve", async (t) => {

@@ -7,6 +7,7 @@ import type { Slot } from '../slots.js'
 import { endedByItself, isMeantToRun } from '../task-facts.js'
 import type { Place } from '../update.js'
 import type { Course } from './course.js'
+import { timeToHealthMs } from './policy.js'
 
 export interface Failure {
   readonly reason: string
@@ -48,7 +49,8 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
 export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
   if (task.observed === task.desired) return undefined
-  const allowedMs = Math.max(policy.progressDeadlineMs, task.observed === 'starting' ? 0 : silentPreparingMs)
+  const allowedMs =
+    task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
 }
 
@@ -56,9 +58,9 @@ export function missedDeadline(course: Course, task: Task): Failure {
   const key = course.service.rollout?.rollback === undefined ? 'update' : 'rollback'
   const words =
     task.observed === 'starting'
-      ? `did not get healthy within ${course.policy.progressDeadlineMs / 1000} s (${key}.progressDeadlineMs)`
-      : `has made no progress since it was ${task.observed}`
-  return { task, reason: `${nameOf(course, task)} ${words}: ${task.message}` }
+      ? `did not get healthy within ${timeToHealthMs(course.policy, task) / 1000} s (${key}.progressDeadlineMs)`
+      : `has made no progress since it was ${task.observed}: ${task.message}`
+  return { task, reason: `${nameOf(course, task)} ${words}` }
 }
 
 /** The time before which a slot gets no further successor of this version, because the last successor has just failed. */

@@ -1,14 +1,17 @@
 /** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
-import { healthDeadlineMs } from '../../model/health.js'
+import { healthDeadlineMs, reportedDeadlineMs } from '../../model/health.js'
 import { claimsOfTask } from '../../model/port.js'
 import { defaultMonitorMs } from '../../model/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../model/rollout-policy.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import type { Task } from '../../model/task.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
   readonly parallelism: number | undefined
   readonly minRunning: number
+  /** The spec sets `progressDeadlineMs`, so no health check extends it. */
+  readonly isDeadlineGiven: boolean
 }
 
 /** A shorter time fails programs that start slowly. A longer time leaves a stop-first slot down for longer. */
@@ -21,6 +24,7 @@ export function policyOf({ spec: given, rollout }: Pick<Service, 'spec' | 'rollo
   const { update = {} } = given
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
   const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
+  const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? 0,
@@ -28,10 +32,15 @@ export function policyOf({ spec: given, rollout }: Pick<Service, 'spec' | 'rollo
     onFailure: own.onFailure ?? (rollback === undefined ? 'rollback' : 'pause'),
     monitorMs: own.monitorMs ?? update.monitorMs ?? defaultMonitorMs,
     maxFailureRatio: own.maxFailureRatio ?? 0,
-    progressDeadlineMs:
-      own.progressDeadlineMs ?? update.progressDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
+    progressDeadlineMs: givenDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
+    isDeadlineGiven: givenDeadlineMs !== undefined,
     minRunning: given.availability?.minRunning ?? 0,
   }
+}
+
+/** The time that a starting task has to get healthy. */
+export function timeToHealthMs({ progressDeadlineMs, isDeadlineGiven }: Policy, task: Task): number {
+  return isDeadlineGiven ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
 }
 
 /** Two tasks of a slot may overlap only if they cannot collide. A task without `ports` may listen on a port of its own choice. */
