@@ -1,13 +1,13 @@
 /** Rollouts through the command line, on peers and tasks that are real processes, under 200 requests a second. */
-import { execFile } from 'node:child_process'
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl, fetchText, leaderOf } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
-import { inlineDriver } from '../../lib/index.js'
+import { connect, inlineDriver } from '../../lib/index.js'
+import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
+import { fakeWorld, run } from '../cli/fake-world.js'
 import { eventually, startPeer } from '../cluster/support.js'
 
 t.setTimeout(900_000)
@@ -51,14 +51,11 @@ await cluster.services.create(
   { wait: true },
 )
 
-const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
-function skein(words: string): Promise<{ readonly code: unknown; readonly out: string; readonly err: string }> {
-  const options = { cwd: fleet.dir, env: { ...process.env, SKEIN_CONNECT: clientUrl(fleet) } }
-  return new Promise((resolve) =>
-    execFile(process.execPath, [main, ...words.split(' ')], options, (error, out, err) =>
-      resolve({ code: error?.code ?? 0, out, err }),
-    ),
-  )
+/** Runs a command in this process over a real connection, which saves a start of Node for each command. */
+async function skein(words: string): Promise<{ readonly code: number; readonly out: string; readonly err: string }> {
+  const env = { SKEIN_CONNECT: clientUrl(fleet) }
+  const world = fakeWorld({ cwd: fleet.dir, env, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(world, words), out: world.out(), err: world.err() }
 }
 
 const deploy = (release: string, flags = '') => skein(`service update web --env-add RELEASE=${release} ${flags}`.trim())
@@ -120,9 +117,9 @@ await t.test('a good version is planned, and applied only at the version of its 
 await t.test('a version that never gets healthy, or crashes after 3 s, stops no old task', slow, async (t) => {
   const before = await runningIds()
   await underLoad(t, async () => {
-    t.match(await deploy('deaf', '--update-progress-deadline 2s'), {
+    t.match(await deploy('deaf', '--update-progress-deadline 1s'), {
       code: 3,
-      err: /rolled back to version 2: .*healthy within 2 s/,
+      err: /rolled back to version 2: .*healthy within 1 s/,
     })
     t.match(await deploy('brittle', '--update-monitor 2m'), {
       code: 3,
@@ -169,17 +166,47 @@ await t.test('a rollout is paused, resumed, and rolled back on request', slow, a
   await allServe('v3')
 })
 
+/** Each step writes its name and the secret to the file `order`. The job fails while the file `locked` exists. */
+const stackFile = `
+x-common: &common { working_dir: ., secrets: [key], networks: [back] }
+services:
+  nap:
+    <<: *common
+    command: sh -c 'echo nap $$(cat $$SKEIN_SECRETS/key) >> order; exec sleep 1000'
+    x-skein-pre-deploy: sh -c 'echo migrate $$(cat $$SKEIN_SECRETS/key) >> order'
+    healthcheck: { test: tail -n 1 order | grep nap }
+    depends_on: { seed: { condition: service_completed_successfully } }
+    deploy: { update_config: { monitor: 100ms } }
+  seed:
+    <<: *common
+    command: sh -c '[ ! -f locked ] && echo seed $$(cat $$SKEIN_SECRETS/key) >> order'
+    deploy: { mode: replicated-job, restart_policy: { condition: none } }
+networks: { back: {} }
+secrets: { key: { file: key } }`
+const write = (name: string, text = ''): void => writeFileSync(join(fleet.dir, name), text)
+
 await t.test('a stack is planned, and deployed only from the state of its plan', slow, async (t) => {
-  writeFileSync(
-    join(fleet.dir, 'compose.yaml'),
-    'services: { nap: { command: sleep 1000, networks: [back] } }\nnetworks: { back: {} }\n',
-  )
+  write('compose.yaml', stackFile)
+  write('key', 'a')
   const { out } = await skein('stack plan shop')
-  t.match(out, /\+ network shop_back\nshop_nap: create.*1\. start shop_nap\.1 on /s)
-  const command = `stack deploy -c compose.yaml --detach ${/--if-version \d+/.exec(out)?.[0]} shop`
+  t.match(out, /\+ network shop_back\n.*shop_nap: create.*1\. start shop_nap\.1 on /s)
+  const command = `stack deploy -c compose.yaml ${/--if-version \d+/.exec(out)?.[0]} shop`
   t.match([await skein(command), await skein(command)], [{ code: 0 }, { code: 1, err: /has changed since the plan/ }])
-  await cluster.services.remove('shop_nap')
 })
+
+await t.test(
+  'a changed secret reaches a job, a pre-deploy task and a replica in order, also after a failure',
+  slow,
+  async (t) => {
+    write('key', 'b')
+    write('locked')
+    t.match(await skein('deploy shop --yes'), { code: 4, err: /shop_nap was rolled back.*dependency shop_seed failed/ })
+    rmSync(join(fleet.dir, 'locked'))
+    t.match(await skein('deploy shop --yes'), { code: 0 })
+    t.equal(readFileSync(join(fleet.dir, 'order'), 'utf8'), 'seed a\nmigrate a\nnap a\nseed b\nmigrate b\nnap b\n')
+    await cluster.services.remove('shop_nap')
+  },
+)
 
 await t.test('the next leader continues a rollout at its step', slow, async (t) => {
   const second = hold('v5', 2)

@@ -134,22 +134,27 @@ async function writeServices(
   const changes = new Map(
     [...plan.create.map((spec) => ({ spec, current: undefined })), ...plan.update].map((each) => [each.spec.name, each]),
   )
+  const retries = new Map(plan.unchanged.filter(needsRetry).map((service) => [service.name, service]))
   const changed: Service[] = []
-  // Dependencies come first. Otherwise a service would start against the old version of its dependency.
-  for (const { spec, current } of serversFirst(stack.services, plan).flatMap(({ name }) => changes.get(name) ?? [])) {
+  // Dependencies come first. Otherwise a service would meet the old version of its dependency, or that version's failure.
+  for (const { name } of serversFirst(stack.services, plan)) {
+    const retry = retries.get(name)
+    if (retry !== undefined) await services.replace(retry.id, retry.spec, retry.version, session.call)
+    const { spec, current } = changes.get(name) ?? {}
+    if (spec === undefined) continue
     changed.push(
       await (current ? services.replace(current.id, spec, current.version, session.call) : services.create(spec, session.call)),
     )
-    done[current ? 'updated' : 'created'].push(spec.name)
+    done[current ? 'updated' : 'created'].push(name)
   }
-  // A deploy also retries unchanged services that have failed. Writing the same spec again triggers that.
-  for (const { id, name, spec, version, running, desired, rollout } of plan.unchanged) {
-    if (running < desired || rollout?.phase === 'paused' || rollout?.phase === 'rolled-back')
-      await services.replace(id, spec, version, session.call)
-    done.unchanged.push(name)
-  }
+  done.unchanged.push(...plan.unchanged.map(({ name }) => name))
   for (const service of plan.remove.filter((each) => !isInTheWay(each))) await remove(service)
   return [...changed, ...plan.unchanged]
+}
+
+/** A deploy also retries unchanged services that have failed. Writing the same spec again triggers that. */
+function needsRetry({ running, desired, rollout }: Service): boolean {
+  return running < desired || rollout?.phase === 'paused' || rollout?.phase === 'rolled-back'
 }
 
 /** A process gets SKEIN_SVC_ variables only for services that exist. A new service waits for new dependencies by itself. */
