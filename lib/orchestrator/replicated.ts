@@ -47,7 +47,7 @@ export function* planService(
 ): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
-  if (spec.mode.job !== undefined) return yield planJob(view, service, nowMs, silence)
+  if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const gate = gateOf(view, service, spec)
   const course: Course = {
     view,

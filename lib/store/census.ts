@@ -34,6 +34,8 @@ export interface Cohort {
 
 /** A slot is steady if one task runs as desired and passes its probes, and all its other tasks have ended and were replaced. */
 export interface Census {
+  /** Grows with every write to a task of the service. Local to this replica, and meant only for caches. */
+  readonly revision: number
   readonly steadyCount: number
   /** Slots that have tasks and are not steady. */
   readonly unsteady: Slots
@@ -85,6 +87,7 @@ interface OpenCohort extends Cohort {
 
 /** The census of one service. */
 export class CensusTaker implements Census {
+  revision = 0
   steadyCount = 0
   pendingCount = 0
   readonly unsteady = new SlotSet()
@@ -106,6 +109,7 @@ export class CensusTaker implements Census {
 
   /** Call with the tasks of the slot after `was` has been replaced by `task`. */
   after(slot: number, tasks: readonly Task[], was: Task | undefined, task: Task | undefined): void {
+    this.revision++
     if (task !== undefined) this.#countTask(task, 1)
     if (was !== undefined) this.#countTask(was, -1)
     const steady = steadyTaskOf(tasks)

@@ -4,6 +4,7 @@ import { keptRows } from '../../lib/backup/kept-rows.js'
 import { oneOffLabel } from '../../lib/model/one-off.js'
 import { newTry } from '../../lib/orchestrator/index.js'
 import { oneOffKeptMs } from '../../lib/orchestrator/jobs/plan-runs.js'
+import { settledRunOf } from '../../lib/orchestrator/jobs/run.js'
 import type { ServiceShape } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
 
@@ -16,6 +17,20 @@ function started(shape: ServiceShape): { cluster: JobCluster; job: string } {
   cluster.settle()
   return { cluster, job }
 }
+
+await t.test('a job that has succeeded is not read again until it changes', async (t) => {
+  const { cluster, job } = started({ mode: { job: {} } })
+  const settled = () => settledRunOf(cluster.tables, cluster.tables.service(job)!)?.succeeded.length
+  cluster.end(job, 'complete')
+  t.equal(settled(), 1)
+  cluster.update(job, { mode: { job: { completions: 2 } } })
+  cluster.settle()
+  t.equal(settled(), undefined)
+  cluster.end(job, 'complete')
+  t.equal(settled(), 2)
+  cluster.apply({ op: 'tasks.remove', tasks: [cluster.tasks(job)[0]!.handle] })
+  t.equal(settled(), undefined)
+})
 
 await t.test('through failures and drains, a job keeps to `parallel` and succeeds once in each slot', async (t) => {
   const size = fc.integer({ min: 1, max: 5 })

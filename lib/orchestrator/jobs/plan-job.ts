@@ -4,29 +4,33 @@ import type { Task } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import { fencedUntilMs, type Silence } from '../fencing.js'
 import { gateOf } from '../gate.js'
-import { earlier, type PlanStep, TaskChanges } from '../plan.js'
+import { earlier, inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { nextPlaces, type Run, runOf } from './run.js'
+import { nextPlaces, type Run, readRun, settledRunOf } from './run.js'
 
-export function planJob(view: View, job: Service, nowMs: number, silence: Silence): PlanStep {
+/** The last step carries all operations, as in `planService`. */
+export function* planJob(view: View, job: Service, nowMs: number, silence: Silence): Generator<PlanStep, void> {
+  if (settledRunOf(view, job) !== undefined) return yield nothing
   const changes = new TaskChanges()
-  const run = runOf(view, job, nowMs)
+  const run = yield* readRun(view, job, nowMs)
   if (run === undefined) {
     // Only a job that got its schedule during a run has tasks here.
     for (const task of view.tasksOfService(job.id)) if (isMeantToRun(task)) changes.shutdown(task)
-    return { ops: changes.ops(job.id, job.specVersion), wakeAtMs: undefined }
+    return yield { ops: changes.ops(job.id, job.specVersion), wakeAtMs: undefined }
   }
   for (const task of run.surplus) changes.remove(task)
-  for (const last of [...run.succeeded, ...run.failed]) closeSlot(view, last, changes)
+  yield* inSteps([...run.succeeded, ...run.failed], (last) => closeSlot(view, last, changes))
+  // Discard the plan if the job was changed or removed meanwhile. That change triggers another pass.
+  if (view.service(job.id) !== job) return
   for (const { slot } of run.waiting) for (const task of slot.tasks) if (isMeantToRun(task)) changes.shutdown(task)
   let wakeAtMs: number | undefined
   for (const place of run.active) stopReplaced(view, place, changes)
   for (const place of [...run.active, ...beginning(view, run)]) {
     wakeAtMs = earlier(wakeAtMs, advance(view, place, changes, nowMs, silence))
   }
-  return { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
+  yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }
 }
 
 /** The slots that begin with this plan. Two runs never overlap, so the tasks of an earlier run must end first. */

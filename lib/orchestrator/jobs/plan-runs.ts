@@ -2,15 +2,13 @@
 import { oneOffLabel, preDeployLabels } from '../../model/one-off.js'
 import type { Service } from '../../model/service.js'
 import type { View } from '../../store/view.js'
-import type { PlanStep } from '../plan.js'
+import { nothing, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
 import { outcomeOf, runOf } from './run.js'
 import { type Instant, nextRunMs } from './schedule.js'
 
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
 export const oneOffKeptMs = 10 * 60_000
-
-const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
 
 export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, void> {
   for (const { id } of [...view.services()].filter(({ spec }) => spec.mode?.job !== undefined)) {

@@ -4,10 +4,13 @@
  */
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
+import type { Census } from '../../store/census.js'
 import type { View } from '../../store/view.js'
 import { globalPlaces } from '../global.js'
+import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
 import { occupancyOf, slotsOf } from '../slots.js'
+import { isMeantToRun } from '../task-facts.js'
 import type { Place } from '../update.js'
 
 /** The version of a service that its slots follow. */
@@ -43,12 +46,44 @@ export function runVersionOf(view: View, service: Service): RunVersion | undefin
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
 }
 
-/** @param nowMs Affects only when retries start. */
-export function runOf(view: View, job: Service, nowMs = 0): Run | undefined {
+const settledRuns = new WeakMap<Census, { readonly job: Service; readonly revision: number; readonly run: Run }>()
+
+/** A run that has succeeded and needs no more planning. It is not read again until the job or one of its tasks changes. */
+export function settledRunOf(view: View, job: Service): Run | undefined {
+  const census = view.census(job.id)
+  const known = settledRuns.get(census)
+  return known?.job === job && known.revision === census.revision ? known.run : undefined
+}
+
+export function runOf(view: View, job: Service): Run | undefined {
+  const steps = readRun(view, job, 0)
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+}
+
+/** Reads in steps, so that a large job does not block the event loop. @param nowMs Affects only when retries start. */
+export function* readRun(view: View, job: Service, nowMs: number): Generator<PlanStep, Run | undefined> {
+  const settled = settledRunOf(view, job)
+  if (settled !== undefined) return settled
   const version = runVersionOf(view, job)
   if (version === undefined) return undefined
   const { service, spec } = version
-  const all = Array.from(slotsOf(view, job.id), (slot) => ({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
+  const census = view.census(job.id)
+  const { revision } = census
+  const all: Place[] = []
+  yield* inSteps(slotsOf(view, job.id), (slot) => all.push({ slot, occupancy: occupancyOf(view, slot, service, spec, nowMs) }))
+  const run = sortedRun(view, version, all)
+  if (isSettled(run, all)) settledRuns.set(census, { job, revision, run })
+  return run
+}
+
+/** A global run or a failed run is never settled, because it also depends on the nodes. */
+function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly Place[]): boolean {
+  if (mode.isGlobal || all.length === 0 || succeeded.length < mode.replicas || surplus.length > 0) return false
+  return !all.some(({ slot }) => slot.tasks.some(isMeantToRun))
+}
+
+function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run {
+  const { spec } = version
   const { places, surplus } = spec.mode.isGlobal ? globalPlaces(view, spec, all) : numberedPlaces(spec, all)
   const run = { waiting: [] as Place[], active: [] as Place[], succeeded: [] as Task[], failed: [] as Task[] }
   for (const place of places) {
