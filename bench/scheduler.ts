@@ -1,4 +1,4 @@
-/** `npm run bench:scheduler -- [--only start,tables,cost,update,loop] [--runs N] [--tasks N] [--format json]` */
+/** `npm run bench:scheduler -- [--only start,tables,cost,update,loop] [--runs N] [--tasks N] [--setup-seconds N] [--format json]` */
 import { parseArgs } from 'node:util'
 import type { Client, ServiceSpec } from '../lib/index.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, toTell } from './report.js'
@@ -6,16 +6,38 @@ import { idleTask, Peers, until } from './scheduler/peers.js'
 import { measureTables } from './scheduler/tables.js'
 
 const text = (fallback: string) => ({ type: 'string', default: fallback }) as const
-const { values } = parseArgs({ options: { only: text(''), tasks: text('100000'), runs: text('3'), format: text('text') } })
+const { values } = parseArgs({
+  options: { only: text(''), tasks: text('100000'), 'setup-seconds': text('120'), runs: text('3'), format: text('text') },
+})
 const { format, runs } = readArguments(['--format', values.format, '--runs', values.runs], 3)
 const round = (value: number): number => Math.round(value * 100) / 100
 /** With the default of 5 s, the idle peers would outweigh the work of a small update. */
 const brief = { update: { monitorMs: 100 } }
+/** Each wave reads the whole service once, so smaller waves cost more again. */
+const waveTasks = 5_000
 
 async function create(client: Client, name: string, replicas: number, rest: Partial<ServiceSpec> = {}): Promise<void> {
   const call = { deadlineMs: 120_000 }
   await client.services.create({ name, task: idleTask, mode: { replicas }, ...rest }, call)
   await until(async () => (await client.services.get(name, call)).running === replicas, replicas > 100 ? 250 : 20)
+}
+
+/** Every pass of the leader reads the tasks that do not run yet. Waves keep those few, and keep the assignments small. */
+async function createInWaves(client: Client, name: string, replicas: number): Promise<void> {
+  const signal = AbortSignal.timeout(Number(values['setup-seconds']) * 1_000)
+  const call = { deadlineMs: 120_000 }
+  await create(client, name, 0)
+  let asked = 0
+  await until(async () => {
+    const { running } = await client.services.get(name, call)
+    if (running === replicas) return true
+    if (signal.aborted) throw new Error(`only ${running} of ${replicas} tasks run; raise --setup-seconds or lower --tasks`)
+    if (asked < replicas && asked - running <= waveTasks / 2) {
+      asked = Math.min(replicas, asked + waveTasks)
+      await client.services.scale(name, asked, call)
+    }
+    return false
+  }, 100)
 }
 
 async function update(client: Client, name: string): Promise<void> {
@@ -71,7 +93,7 @@ async function measureUpdate(): Promise<readonly Row[]> {
 async function measureLoop(): Promise<readonly Row[]> {
   await using peers = new Peers()
   const client = await peers.start(3, 2)
-  await create(client, 'crowd', Number(values.tasks))
+  await createInWaves(client, 'crowd', Number(values.tasks))
   await create(client, 'few', 100, brief)
   const { term } = await client.clusterStatus()
   await peers.read()
@@ -95,8 +117,13 @@ const parts = {
 const chosen = values.only === '' ? Object.keys(parts) : values.only.split(',')
 const unknown = chosen.find((name) => !(name in parts))
 if (unknown !== undefined) throw new Error(`unknown part ${unknown}: known are ${Object.keys(parts).join(', ')}`)
-const measure = async (name: keyof typeof parts): Promise<readonly Row[]> =>
-  chosen.includes(name) ? await rowsOrFault(name, parts[name]) : []
+const measure = async (name: keyof typeof parts): Promise<readonly Row[]> => {
+  if (!chosen.includes(name)) return []
+  const rows = await rowsOrFault(name, parts[name])
+  // A run that is cut short still leaves the figures of its finished parts.
+  for (const { figure, skein } of rows) console.error(`at ${Math.round(process.uptime())} s, ${figure}: ${skein}`)
+  return rows
+}
 
 const before = machine()
 const rows = [...(await measure('tables')), ...(await measure('start'))]
