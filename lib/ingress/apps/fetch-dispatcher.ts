@@ -12,6 +12,7 @@ interface DispatchOptions {
   readonly body?: AsyncIterable<Uint8Array> | Uint8Array | string | null
 }
 
+/** The handler that `fetch` passes up to Node 24. */
 interface Handler {
   onConnect(abort: (reason?: Error) => void): void
   /** This method and `onData` return false to pause the response until `resume` is called. */
@@ -21,16 +22,35 @@ interface Handler {
   onError(error: Error): void
 }
 
+/** The handler that `fetch` passes in Node 26. */
+interface ControlledHandler {
+  onRequestStart(controller: Controller, context: object): void
+  onResponseStart(controller: Controller, status: number, headers: IncomingMessage['headers'], statusText: string): void
+  onResponseData(controller: Controller, chunk: Buffer): void
+  onResponseEnd(controller: Controller, trailers: IncomingMessage['trailers']): void
+  onResponseError(controller: Controller, error: Error): void
+}
+
+interface Controller {
+  aborted: boolean
+  rawHeaders: Buffer[]
+  abort(reason?: Error): void
+  pause(): void
+  resume(): void
+}
+
 /** As undici's limit for a silent server. */
 const silenceMs = 300_000
 
-export function fetchDispatcher(agent: Agent): { dispatch(options: DispatchOptions, handler: Handler): boolean } {
+export function fetchDispatcher(agent: Agent): {
+  dispatch(options: DispatchOptions, handler: Handler | ControlledHandler): boolean
+} {
   return {
     dispatch({ origin, path, method, headers = {}, body }, handler) {
       const url = new URL(origin)
       const options = { path, method, headers, timeout: silenceMs }
       const request = url.protocol === 'https:' ? https(url, options) : http(url, { ...options, agent })
-      const fail = relay(request, handler)
+      const fail = relay(request, 'onRequestStart' in handler ? handler : controlled(handler))
       if (!body || typeof body === 'string' || body instanceof Uint8Array) request.end(body)
       else {
         // Node would send a streamed body of DELETE without framing.
@@ -43,23 +63,36 @@ export function fetchDispatcher(agent: Agent): { dispatch(options: DispatchOptio
 }
 
 /** Passes the outcome of the request to the handler, once. Returns the function that fails the request. */
-function relay(request: ClientRequest, handler: Handler): (error: Error) => void {
+function relay(request: ClientRequest, handler: ControlledHandler): (error: Error) => void {
   let isOver = false
+  let received: IncomingMessage | undefined
   const fail = (error = new Error('the request was aborted')): void => {
     if (isOver) return
     isOver = true
     request.destroy()
-    handler.onError(error)
+    handler.onResponseError(controller, error)
+  }
+  const controller: Controller = {
+    aborted: false,
+    rawHeaders: [],
+    abort: (reason) => {
+      controller.aborted = true
+      fail(reason)
+    },
+    pause: () => received?.pause(),
+    resume: () => received?.resume(),
   }
   const receive = (response: IncomingMessage): void => {
-    const { statusCode = 0, statusMessage = '', rawHeaders } = response
-    response.on('error', fail).on('data', (chunk: Buffer) => isOver || handler.onData(chunk) !== false || response.pause())
+    const { statusCode = 0, statusMessage = '', headers, rawHeaders } = response
+    received = response
+    controller.rawHeaders = rawHeaders.map((field) => Buffer.from(field, 'latin1'))
+    response.on('error', fail).on('data', (chunk: Buffer) => isOver || handler.onResponseData(controller, chunk))
     response.on('end', () => {
-      if (!isOver) handler.onComplete(bytesOf(response.rawTrailers))
+      if (!isOver) handler.onResponseEnd(controller, response.trailers)
       isOver = true
     })
     try {
-      if (handler.onHeaders(statusCode, bytesOf(rawHeaders), () => response.resume(), statusMessage) === false) response.pause()
+      handler.onResponseStart(controller, statusCode, headers, statusMessage)
     } catch (error) {
       fail(error as Error)
     }
@@ -70,10 +103,20 @@ function relay(request: ClientRequest, handler: Handler): (error: Error) => void
     socket.destroy()
     fail(new Error('fetch cannot switch protocols; use endpoints.agent()'))
   })
-  handler.onConnect(fail)
+  handler.onRequestStart(controller, {})
   return fail
 }
 
-function bytesOf(fields: readonly string[]): Buffer[] {
-  return fields.map((field) => Buffer.from(field, 'latin1'))
+function controlled(handler: Handler): ControlledHandler {
+  return {
+    onRequestStart: ({ abort }) => handler.onConnect(abort),
+    onResponseStart: ({ rawHeaders, pause, resume }, status, _headers, statusText) => {
+      if (handler.onHeaders(status, rawHeaders, resume, statusText) === false) pause()
+    },
+    onResponseData: ({ pause }, chunk) => {
+      if (handler.onData(chunk) === false) pause()
+    },
+    onResponseEnd: () => handler.onComplete([]), // `fetch` does not read trailers
+    onResponseError: (_controller, error) => handler.onError(error),
+  }
 }
