@@ -101,6 +101,15 @@ t.test('a request that was sent is never repeated', async (t) => {
   t.same((await Promise.all(counts)).sort(), ['0', '1'])
 })
 
+t.test('a hold keeps requests waiting, although the app has open connections', async (t) => {
+  await Promise.all([got, fetched, got, fetched].map((ask) => ask('http://web/')))
+  await manager.services.hold('web')
+  const answer = fetched('http://web/')
+  t.equal(await Promise.race([answer, eventually('the request is held', () => app.metrics().skein_ingress_held_total)]), 1)
+  await manager.services.release('web')
+  t.match(await answer, /\.\d\./)
+})
+
 t.test('no request fails during an update', async (t) => {
   let isOver = false
   const tasks = new Set<string>()

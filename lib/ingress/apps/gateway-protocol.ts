@@ -1,5 +1,6 @@
 /** How an app asks its node's proxy for a connection to a task: one line of JSON each way, then the task's own bytes. */
 import type { Socket } from 'node:net'
+import { holdMsMax } from '../../model/http-route.js'
 import type { Destination } from '../proxy/dialer.js'
 
 /** A port of 127.0.0.1. The token keeps the machine's other users out. */
@@ -18,8 +19,8 @@ export interface GatewayRequest {
 export type GatewayReply = { readonly task: string } | { readonly why: string }
 
 const lineBytesMax = 4_096
-/** Well above the time for which the proxy waits for a task. */
-const lineMs = 20_000
+/** Well above the time for which the proxy waits for the end of a hold, and then for a task. */
+const lineMs = holdMsMax + 20_000
 
 export function lineOf(message: GatewayRequest | GatewayReply): string {
   return `${JSON.stringify(message)}\n`

@@ -23,6 +23,10 @@ export class LoopbackPorts implements ProxyPart {
   constructor(context: ProxyContext, left: (task: string) => void) {
     this.#context = context
     context.dialer.onLeave((task) => this.#gateway && context.routes.task(task)?.state !== 'starting' && left(task))
+    // Requests on the app's kept connections would pass the hold.
+    context.dialer.holds.onBegin((service) => {
+      if (this.#gateway !== undefined) for (const { id } of context.routes.tasksOf(service)) left(id)
+    })
   }
 
   /** Resolves when the ports are open. */
@@ -85,6 +89,7 @@ export class LoopbackPorts implements ProxyPart {
 
   async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<Connected> {
     const { routes, balancer, dialer, counters } = this.#context
+    if (dialer.holds.has(to.service)) return await dialer.dial(to, client)
     const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && routes.task(preferred)
     const stream = task && (await dialer.open(task, to.port).catch(() => counters.add('retries')))
     return stream ? { task: preferred, stream } : await dialer.dial(to, client)

@@ -3,6 +3,11 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 /** The services whose new requests and connections have to wait. */
 export class Holds {
   readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout }>()
+  readonly #observers = new Set<(service: string) => void>()
+
+  onBegin(observer: (service: string) => void): void {
+    this.#observers.add(observer)
+  }
 
   /** Replaces the service's hold. With a `forMs` of 0, the waiting clients go on at once. */
   set(service: string, forMs: number): void {
@@ -11,6 +16,7 @@ export class Holds {
     this.#held.delete(service)
     if (forMs === 0) ended.resolve()
     else this.#held.set(service, { ended, timer: setTimeout(() => this.set(service, 0), forMs).unref() })
+    if (forMs > 0) for (const observer of this.#observers) observer(service)
   }
 
   has(service: string): boolean {
