@@ -1,5 +1,8 @@
 import t from 'tap'
+import type { AssignedTask } from '../../lib/api/session.js'
+import type { Clock } from '../../lib/base/clock.js'
 import { namesOn, portByNumber, RouteTable, variablesFor } from '../../lib/discovery/index.js'
+import { LocalAddresses } from '../../lib/ingress/apps/local-addresses.js'
 import { AddressBook } from '../../lib/ingress/names/address-book.js'
 import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
 import { devicesIn, installScript, isInstalled, readRules, removeScript } from '../../lib/ingress/names/rules.js'
@@ -71,6 +74,30 @@ await t.test('variables have short names within a stack, and are bounded', async
   t.ok(of('other', 'edge').includes('WEB_ADMIN=web-admin:'))
   const crowded = of('shop_worker', 'back', [...Array.from({ length: 300 }, (_, at) => service(`a${at}`, ['back'])), ...services])
   t.strictSame([crowded.length, crowded[0]], [256, 'WEB=shop_web:'])
+})
+
+await t.test('a task waits for its variables only while its stack gains services with ports', async (t) => {
+  const cases = [
+    { what: 'a deploy', ports: [tcp], isComplete: false, laterMs: 0, waitMs: 300 },
+    { what: 'no ports', ports: [], isComplete: false, laterMs: 0, waitMs: 0 },
+    { what: 'a new session', ports: [tcp], isComplete: true, laterMs: 0, waitMs: 0 },
+    { what: 'a replacement', ports: [tcp], isComplete: false, laterMs: 300, waitMs: 0 },
+  ]
+  for (const { what, ports, isComplete, laterMs, waitMs } of cases) {
+    let nowMs = 0
+    const after: Clock['after'] = (delayMs, run) => {
+      nowMs += delayMs
+      queueMicrotask(run)
+      return () => undefined
+    }
+    const [routes, clock] = [new RouteTable(), { now: () => nowMs, after } as Clock]
+    const addresses = new LocalAddresses({ routes, clock, ports: { free: async () => 1, release: () => undefined } })
+    routes.apply({ isComplete, services: [service('shop_web', ['back'], { ports })], tasks: [], removed: [] })
+    nowMs = laterMs
+    const task = { id: 't', serviceName: 'shop_worker', spec: { networks: refs('back') } } as unknown as AssignedTask
+    await addresses.variablesOf(task, new AbortController().signal)
+    t.equal(nowMs - laterMs, waitMs, what)
+  }
 })
 
 await t.test('addresses are unique, run out, and are read back from the rules', async (t) => {

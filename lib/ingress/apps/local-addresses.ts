@@ -29,16 +29,18 @@ export class LocalAddresses {
   readonly #world: AddressesWorld
   /** By local port. A user is a task's id, or the app. */
   readonly #held = new Map<number, { readonly address: LocalAddress; readonly users: Set<string> }>()
-  /** When each service of a stack appeared, by id. */
+  /** When each service with ports appeared in its stack, by id. */
   readonly #appeared = new Map<string, { readonly stack: string; readonly atMs: number }>()
   readonly #inTurn = limited(1)
 
   constructor(world: AddressesWorld) {
     this.#world = world
-    world.routes.observe(({ services, removed }) => {
+    world.routes.observe(({ services, removed, isComplete }) => {
       for (const id of removed) this.#appeared.delete(id)
-      for (const { id, stack } of services)
-        if (stack !== undefined && !this.#appeared.has(id)) this.#appeared.set(id, { stack, atMs: world.clock.now() })
+      // A new session brings all services at once, which is no sign of a deploy.
+      const atMs = isComplete ? Number.NEGATIVE_INFINITY : world.clock.now()
+      for (const { id, stack, ports } of services)
+        if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { stack, atMs })
     })
   }
 
