@@ -5,7 +5,8 @@ import { namesOn, portByNumber, RouteTable, variablesFor } from '../../lib/disco
 import { LocalAddresses } from '../../lib/ingress/apps/local-addresses.js'
 import { AddressBook } from '../../lib/ingress/names/address-book.js'
 import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
-import { devicesIn, installScript, isInstalled, readRules, removeScript } from '../../lib/ingress/names/rules.js'
+import { devicesIn, installScript, isInstalled, type Rules, readRules, removeScript } from '../../lib/ingress/names/rules.js'
+import { type NetworkWorld, VirtualNetwork } from '../../lib/ingress/names/virtual-network.js'
 import type { ServiceRoute, TaskRoute } from '../../lib/model/service-route.js'
 
 const tcp = { protocol: 'tcp', mode: 'ingress' } as const
@@ -123,4 +124,19 @@ await t.test('addresses are unique, run out, and are read back from the rules', 
   )
   next.keepOnly((owner) => owner !== 'a')
   t.equal(next.addressOf('f'), given[0])
+})
+
+await t.test('a new proxy serves an address that the earlier proxy handed out but did not record', async (t) => {
+  const bridge = { network: 'back', device: 'br-1', subnet: { first: 10 * 2 ** 24, size: 1_024 } }
+  const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
+  const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
+  let owners: Rules['owners'] = new Map()
+  const world = { context: { routes: new RouteTable() } } as NetworkWorld
+  const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), world)
+  network.redirects.set = async (_matches, given) => {
+    owners = given
+  }
+  for (const known of [[], services]) network.readServices(known)
+  await network.sync()
+  t.equal(owners.get(held), 'shop_db')
 })

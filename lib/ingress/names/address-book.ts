@@ -36,6 +36,11 @@ export class AddressBook {
     }
   }
 
+  /** Assigns addresses in advance, but leaves half of the range for the owners that containers ask for. */
+  reserve(owners: Iterable<string>): void {
+    for (const owner of owners) if (this.#owners.size < this.#count / 2) this.addressOf(owner)
+  }
+
   keepOnly(isKept: (owner: string) => boolean): void {
     for (const [address, owner] of this.#owners) {
       if (isKept(owner)) continue

@@ -40,6 +40,8 @@ export class VirtualNetwork implements NetworkView {
   /** By name. */
   #services = new Map<string, ServiceRoute>()
   #hasWarned = false
+  /** An earlier proxy served this bridge, and the routes have not arrived since. */
+  #isTakingOver: boolean
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
   constructor(bridge: NetworkBridge, saved: string, world: NetworkWorld) {
@@ -49,11 +51,16 @@ export class VirtualNetwork implements NetworkView {
     this.#world = world
     this.#book = new AddressBook(virtualRangeOf(bridge), owners)
     this.#used = new Map(ports.map((port) => [keyOf(port), port]))
+    this.#isTakingOver = ports.length > 0
   }
 
   readServices(all: readonly ServiceRoute[]): void {
     this.names = namesOn(this.bridge.network, all)
     this.#services = new Map([...this.names.values()].flat().map((service) => [service.name, service]))
+    if (!this.#isTakingOver || this.#services.size === 0) return
+    this.#isTakingOver = false
+    // The earlier proxy may have ended between a DNS answer and its record in the rules. The hash yields that address again.
+    this.#book.reserve(this.#services.keys())
   }
 
   virtualAddressOf(owner: string): string | undefined {
