@@ -182,6 +182,7 @@ t.test('an address that a container holds outlasts the proxy, the peer and a rel
   process.kill(manager.metrics().skein_ingress_pid as number, 'SIGKILL')
   await t.resolves(answers())
   execFileSync('sh', ['-c', 'iptables-save | grep -v SKEIN | iptables-restore'])
+  t.match(await inside(a, 'shop_client', wget(address)), /^api1$|^wget: /, 'web, which publishes port 80, does not answer')
   await t.resolves(answers())
 })
 

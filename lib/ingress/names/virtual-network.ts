@@ -76,6 +76,10 @@ export class VirtualNetwork implements NetworkView {
     return address
   }
 
+  hasAddress(address: string): boolean {
+    return this.#book.owners.has(address)
+  }
+
   containerAddressOf(task: string): string | undefined {
     return this.#world.containers.all.get(task)?.running?.addresses[this.bridge.device]
   }

@@ -27,6 +27,7 @@ export class VirtualNetworks implements ProxyPart {
 
   constructor(context: ProxyContext) {
     this.#context = context
+    context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
     context.routes.observe(({ services, removed }) => {
       if (services.length + removed.length === 0) return
       for (const network of this.#networks.values()) network.readServices(context.routes.services())
@@ -55,6 +56,12 @@ export class VirtualNetworks implements ProxyPart {
     this.#isFinished = true
     clearInterval(this.#repairs)
     for (const { redirects } of this.#networks.values()) redirects.close()
+  }
+
+  /** While the rules are missing, `api:80` arrives at the published port 80, which may belong to another service. */
+  #isVirtual(localAddress = ''): boolean {
+    const address = localAddress.replace(/^::ffff:/, '')
+    return [...this.#networks.values()].some((network) => network.hasAddress(address))
   }
 
   #bridges(): ReadonlyMap<string, NetworkBridge> {

@@ -40,6 +40,8 @@ const retryMs = 1_000
 
 export class Listeners {
   readonly clients = new OpenConnections()
+  /** Whether a client of a wanted port meant to reach something else. Such a client is reset. */
+  isStray: (client: Socket) => boolean = () => false
   readonly #world: ListenersWorld
   readonly #byOwner = new Map<string, Map<string, PortListener>>()
   #isAllowed: (port: Wanted) => boolean = () => true
@@ -149,10 +151,15 @@ class PortListener {
     // A failed accept or send costs one client, not the port.
     bound.on('error', () => this.#world.counters.add('socket_errors'))
     if ('send' in bound) this.wanted.onSocket?.(bound)
-    else bound.on('connection', (client) => this.#all.admit(client) && this.wanted.onConnection?.(client))
+    else bound.on('connection', (client) => this.#all.admit(client) && this.#serve(client))
     this.#settle({ state: 'listening' })
     if (!signal.aborted) await once(signal, 'abort')
     bound.close()
+  }
+
+  #serve(client: Socket): void {
+    if (this.#all.isStray(client)) reset(client)
+    else this.wanted.onConnection?.(client)
   }
 
   #fail(error: unknown): void {
