@@ -17,6 +17,7 @@ const lab = await enterLab()
 t.setTimeout(900_000)
 const long = { timeout: 600_000 }
 const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const cwd = fileURLToPath(new URL('../../../examples/voting-app', import.meta.url))
 const dir = lab.dir()
 
 // The lab's own DNS servers. Only machine a has the first, which stands for systemd-resolved.
@@ -28,7 +29,6 @@ execFileSync('mount', ['--bind', `${dir}/resolv.conf`, '/etc/resolv.conf'])
 const [a, b, c] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine(), lab.addMachine().startEngine()])
 const engines = [a, b, c]
 execFileSync('iptables', ['-A', 'FORWARD', '-i', 'lab', '-o', 'lab', '-j', 'ACCEPT'])
-const registry = await lab.startRegistry()
 await a.importBusybox()
 await copyImage('busybox:latest')
 const manager = await createPeer({
@@ -66,8 +66,7 @@ async function up(name: string, { machine, socket, dir: home }: TestEngine, priv
 }
 
 async function skein(line: string): Promise<string> {
-  const cwd = fileURLToPath(new URL('../../../examples/voting-app', import.meta.url))
-  const env = { PATH: process.env.PATH, REGISTRY: registry.address }
+  const env = { PATH: process.env.PATH }
   return (await promisify(execFile)(process.execPath, [main, '--dir', `${dir}/peer`, ...line.split(' ')], { cwd, env })).stderr
 }
 
@@ -219,12 +218,13 @@ t.test('no rule outlasts its network', long, async (t) => {
 })
 
 t.test('the voting app works through each node, with every call crossing to another node', long, async (t) => {
-  await a.importBusybox('node:22-alpine')
-  await copyImage('node:22-alpine')
-  const volumes = nodeVolumes()
+  // The sources are mounted, because test/examples/voting-app covers the build.
+  const mounted = { image: 'busybox', volumes: [...nodeVolumes(), `${cwd}:/app:ro`], stop_signal: 'SIGKILL' }
   const nodes = { vote: 'a', queue: 'b', worker: 'c', db: 'a', result: 'b' }
-  const services = Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { deploy: on(node), volumes }]))
-  await deploy('voting', { services }, '-c compose.yaml ')
+  const services = Object.fromEntries(
+    Object.entries(nodes).map(([name, node]) => [name, { ...mounted, command: ['node', `/app/${name}.mjs`], deploy: on(node) }]),
+  )
+  await deploy('voting', { services }, '--no-build -c compose.yaml ')
   const page = async ({ machine }: TestEngine, path: string, method = 'GET') =>
     (await fetch(`http://${machine.address}${path}`, { method, headers: { connection: 'close' } })).text()
   await eventually('the app listens', async () =>
