@@ -102,7 +102,7 @@ export interface CredentialAnswer extends Certified {
 }
 
 /** The data that members need to verify certificates, and their shared keys. Sent in full at first and after every change. */
-export interface TrustNews {
+export interface TrustUpdate {
   readonly trust: ClusterTrust
   /** Node ids that are permanently refused. */
   readonly removed: readonly string[]
@@ -221,7 +221,7 @@ export function readManagersAnswer(value: unknown): readonly string[] {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readTrustNews(value: unknown): TrustNews {
+export function readTrustUpdate(value: unknown): TrustUpdate {
   const { keyring, ...rest } = read('trust update', trustUpdateSchema, value)
   if (!keyring) return { ...rest, keyring: undefined }
   return { ...rest, keyring: checkKeyring({ ...keyring, previous: keyring.previous ?? undefined }) }

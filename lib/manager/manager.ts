@@ -260,7 +260,7 @@ export class Manager {
   }
 
   /** The parts of the join server that work on any manager, even without quorum. */
-  get desk(): Pick<JoinServer, 'credential' | 'stopgap' | 'trust' | 'trustNews'> {
+  get desk(): Pick<JoinServer, 'credential' | 'stopgap' | 'trust' | 'trustUpdates'> {
     return this.#join
   }
 
@@ -283,7 +283,7 @@ export class Manager {
   }
 
   /** Resolves when leadership, membership or links may have changed, or after `waitMs`. */
-  async newsWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
+  async waitForChange(waitMs: number, signal?: AbortSignal): Promise<void> {
     const wait = deferred()
     const cancel = this.#o.clock.after(waitMs, () => wait.resolve())
     const onAbort = (): void => wait.resolve()
@@ -310,7 +310,7 @@ export class Manager {
     const { clock } = this.#o
     const endMs = clock.now() + waitMs
     while (this.leaderNode() === undefined && clock.now() < endMs && signal?.aborted !== true) {
-      await this.newsWithin(endMs - clock.now(), signal)
+      await this.waitForChange(endMs - clock.now(), signal)
     }
     return this.leaderNode()
   }
@@ -320,7 +320,7 @@ export class Manager {
     const { clock } = this.#o
     const endMs = clock.now() + waitMs
     const isServed = (): boolean => this.leading || ![undefined, this.#o.node].includes(this.leaderNode())
-    while (!isServed() && clock.now() < endMs && signal?.aborted !== true) await this.newsWithin(endMs - clock.now(), signal)
+    while (!isServed() && clock.now() < endMs && signal?.aborted !== true) await this.waitForChange(endMs - clock.now(), signal)
   }
 
   status(): Status {
@@ -557,7 +557,7 @@ export class Manager {
       get leader() {
         return manager.leaderNode()
       },
-      leaderChange: (waitMs, signal) => this.newsWithin(waitMs, signal),
+      leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
       linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
       forward: (node, verb, params, head) => o.forward(node, verb, params, head),
       forwardStream: (node, verb, params, signal) => o.forwardStream(node, verb, params, signal),

@@ -1,7 +1,7 @@
 /** The manager side of a peer. It starts and stops as a unit, with the peer or on a role change while tasks keep running. */
 
 import type { LogRequest } from '../api/control.js'
-import type { TrustNews } from '../api/join.js'
+import type { TrustUpdate } from '../api/join.js'
 import type { AskTask } from '../api/task-access.js'
 import type { LogLine } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
@@ -37,7 +37,7 @@ export interface ManagerPartWorld {
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
-  learn(news: TrustNews): void
+  learn(news: TrustUpdate): void
   /** Receives the cluster's level, at startup and on changes, so that older releases refuse the directory. */
   levelIs(level: number): void
   leaderChanged(leader: string | undefined, term: number): void
@@ -185,6 +185,6 @@ export class ManagerPart {
     const { manager } = this
     const holds = (): boolean =>
       manager.leading || (manager.leaderNode() !== undefined && manager.store.view().node(manager.node) !== undefined)
-    while (!holds() && !signal.aborted) await manager.newsWithin(50, signal)
+    while (!holds() && !signal.aborted) await manager.waitForChange(50, signal)
   }
 }

@@ -1,6 +1,6 @@
 /** Datagram keys are rotated through Raft in a running cluster, while some nodes are cut off. */
 import t from 'tap'
-import { readTrustNews } from '../../lib/api/join.js'
+import { readTrustUpdate } from '../../lib/api/join.js'
 import { seededRandom } from '../../lib/base/random.js'
 import type { Peer, PeerOptions } from '../../lib/index.js'
 import { type Keyring, removalPeriodMs, rotationPeriodMs } from '../../lib/model/keyring.js'
@@ -144,7 +144,7 @@ async function stolenNode(t: Teardown, joinString: string) {
   const knows: { ring: Keyring | undefined } = { ring: undefined }
   const link = await pool.dial(addresses[0] as string)
   const updates = (async () => {
-    for await (const each of link.stream('join.trust', null)) knows.ring = readTrustNews(each).keyring ?? knows.ring
+    for await (const each of link.stream('join.trust', null)) knows.ring = readTrustUpdate(each).keyring ?? knows.ring
   })()
   // The stream ends with the link when the node is removed.
   updates.catch(() => undefined)

@@ -22,7 +22,7 @@ export interface Resident {
   keyring: Keyring
 }
 
-export interface ResidentWishes {
+export interface ResidentOptions {
   readonly role?: 'manager' | 'worker'
   readonly datagrams?: 'on' | 'off'
   readonly file?: string
@@ -70,7 +70,7 @@ export class Town {
   }
 
   /** Adds a peer. A worker links to the first peer, if there is one; managers link to each other. */
-  async add(wishes: ResidentWishes = {}): Promise<Resident> {
+  async add(wishes: ResidentOptions = {}): Promise<Resident> {
     const number = this.residents.length
     const {
       role = number === 0 ? 'manager' : 'worker',
@@ -113,7 +113,7 @@ export class Town {
     return all.every(({ membership }) => all.every(({ node }) => membership.member(node)?.state === 'alive'))
   }
 
-  async form(count: number, wishes: ResidentWishes = {}): Promise<void> {
+  async form(count: number, wishes: ResidentOptions = {}): Promise<void> {
     for (let number = 0; number < count; number++) await this.add(wishes)
     await this.until(() => this.isOne(), 20_000)
   }

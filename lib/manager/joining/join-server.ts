@@ -6,7 +6,7 @@ import type {
   JoinRequest,
   KeyRequest,
   RenewAnswer,
-  TrustNews,
+  TrustUpdate,
 } from '../../api/join.js'
 import type { ManagerAddress } from '../../api/session.js'
 import type { CertificateAuthority } from '../../api/types.js'
@@ -181,7 +181,7 @@ export class JoinServer implements JoinApi {
    * Trust data for one caller. The datagram keys are included for members only.
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION while the cluster is being founded
    */
-  trust(to: 'member' | 'stranger'): TrustNews {
+  trust(to: 'member' | 'stranger'): TrustUpdate {
     const cluster = this.#cluster()
     const { id, access, demotedNodes, version } = cluster
     const keyring = to === 'member' ? this.#keyring(access) : undefined
@@ -196,7 +196,7 @@ export class JoinServer implements JoinApi {
   }
 
   /** Yields the full trust data at once and again after every change. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-  async *trustNews(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustNews> {
+  async *trustUpdates(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustUpdate> {
     const { store } = this.#world
     const since = store.view().version
     let news = this.trust(to)

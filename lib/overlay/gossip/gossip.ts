@@ -209,10 +209,10 @@ export class Gossip implements AsyncDisposable {
   }
 
   /** Sets an owner's membership state in one scope, or in all scopes. */
-  standing(owner: string, standing: OwnerState, scope?: string): void {
+  setOwnerState(owner: string, standing: OwnerState, scope?: string): void {
     const nowMs = this.#o.clock.now()
     const scopes = scope === undefined ? [...this.#scopes.keys()] : [scope]
-    for (const each of scopes) this.#change(each, (space) => space.standing(owner, standing, nowMs))
+    for (const each of scopes) this.#change(each, (space) => space.setOwnerState(owner, standing, nowMs))
     if (standing === 'left' || standing === 'removed') this.#heardMs.delete(owner)
   }
 

@@ -289,7 +289,7 @@ export class Space {
     }
   }
 
-  standing(owner: string, standing: OwnerState, nowMs: number): void {
+  setOwnerState(owner: string, standing: OwnerState, nowMs: number): void {
     if (owner === this.#self) return
     if (standing === 'alive') {
       this.#holdings.readmit(owner)

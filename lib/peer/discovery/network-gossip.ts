@@ -180,7 +180,7 @@ export class NetworkGossip implements EndpointSink {
     for (const node of this.#removed) {
       if (named.has(node)) continue
       this.#removed.delete(node)
-      this.#o.gossip.standing(node, 'unlisted')
+      this.#o.gossip.setOwnerState(node, 'unlisted')
       this.#judge(node)
     }
     for (const node of nodes) {
@@ -329,7 +329,7 @@ export class NetworkGossip implements EndpointSink {
     for (const owner of gossip.known(scope)) {
       if (owner === node || members.presentStart(owner) !== undefined || gossip.hides(scope, owner)) continue
       this.#ownerStates.set(owner, 'failed')
-      gossip.standing(owner, 'failed', scope)
+      gossip.setOwnerState(owner, 'failed', scope)
     }
   }
 
@@ -357,7 +357,7 @@ export class NetworkGossip implements EndpointSink {
     const joined: Joined = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
     this.#joined.set(network.id, joined)
     table.observe(({ owner, key }) => this.#tell({ owner, task: key }))
-    for (const [owner, standing] of this.#ownerStates) gossip.standing(owner, standing, scope)
+    for (const [owner, standing] of this.#ownerStates) gossip.setOwnerState(owner, standing, scope)
     this.#meet(joined.ref)
     return joined
   }
@@ -402,7 +402,7 @@ export class NetworkGossip implements EndpointSink {
     if (this.#ownerStates.get(owner) === standing) return
     if (standing === 'alive') this.#ownerStates.delete(owner)
     else this.#ownerStates.set(owner, standing)
-    for (const { ref } of this.#joined.values()) this.#o.gossip.standing(owner, standing, scopeOf(ref))
+    for (const { ref } of this.#joined.values()) this.#o.gossip.setOwnerState(owner, standing, scopeOf(ref))
   }
 
   #stateOf(owner: string): OwnerState {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustNews } from '../../api/join.js'
+import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../api/join.js'
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -123,7 +123,7 @@ export class KeyWork {
   }
 
   /** Applies a trust update from the local tables or from a manager. */
-  learn(news: TrustNews): void {
+  learn(news: TrustUpdate): void {
     if (this.#isStopped) return
     const { own, pool, logger } = this.#world
     const before = own.removed
@@ -147,7 +147,7 @@ export class KeyWork {
   }
 
   /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */
-  #hearOfRoles({ demoted, called }: TrustNews): void {
+  #hearOfRoles({ demoted, called }: TrustUpdate): void {
     const { own, pool, clock, logger, self } = this.#world
     const { node, address } = self()
     const isCalled = called.includes(node) && own.credentials.role !== 'manager'
@@ -255,5 +255,5 @@ export class KeyWork {
 
 /** Resolves when this manager leads or `signal` aborts. */
 async function leads(manager: Manager, signal: AbortSignal): Promise<void> {
-  while (!manager.leading && !signal.aborted) await manager.newsWithin(renewTimeoutMs, signal)
+  while (!manager.leading && !signal.aborted) await manager.waitForChange(renewTimeoutMs, signal)
 }

@@ -1,4 +1,4 @@
-import type { JoinAnswer, RenewAnswer, TrustNews } from '../../api/join.js'
+import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../api/join.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Access } from '../../model/access.js'
@@ -97,7 +97,7 @@ export class OwnKeys {
   }
 
   /** Applies a trust update. Returns true if its version is newer than the known one. */
-  learn({ trust, removed, demoted, keyring, version }: TrustNews): boolean {
+  learn({ trust, removed, demoted, keyring, version }: TrustUpdate): boolean {
     if (trust.cluster !== this.credentials.cluster || version < this.#trustVersion) return false
     // Take the keyring even from a known version: managers withhold it until the node has renewed its certificate.
     if (keyring !== undefined) this.keyring = sameSecrets(keyring, this.keyring)
@@ -124,7 +124,7 @@ export class OwnKeys {
   }
 
   /** Adopts a founder's certificate and the data for the first records. */
-  async began(certificate: Uint8Array, trust: TrustNews['trust'], dataKey: Uint8Array, founding: Access): Promise<void> {
+  async began(certificate: Uint8Array, trust: TrustUpdate['trust'], dataKey: Uint8Array, founding: Access): Promise<void> {
     this.#stored = { ...this.#stored, certificate, trust, dataKey, founding }
     this.credentials.replace({ own: { certificate, keys: this.keys }, trust })
     await this.save()
@@ -188,7 +188,7 @@ export class OwnKeys {
   }
 }
 
-function namesOf({ roots, retired, crosses }: TrustNews['trust']): string {
+function namesOf({ roots, retired, crosses }: TrustUpdate['trust']): string {
   return JSON.stringify(
     [roots, retired, crosses].map((each) => each.map((certificate) => Buffer.from(certificate).toString('base64'))),
   )

@@ -1,4 +1,4 @@
-import { readTrustNews, type TrustNews } from '../../api/join.js'
+import { readTrustUpdate, type TrustUpdate } from '../../api/join.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -9,7 +9,7 @@ export interface TrustFollowerWorld {
   readonly pool: LinkPool
   readonly clock: Clock
   readonly logger: Logger
-  learn(news: TrustNews): void
+  learn(news: TrustUpdate): void
 }
 
 /** The stream of trust updates from each linked manager. It lasts as long as the link, but does not keep the link open. */
@@ -58,7 +58,7 @@ export class TrustFollower {
     // A demoted manager soon reconnects as a worker, and trust data must not come from a worker.
     while (!signal.aborted && pool.link(node)?.identity.role === 'manager') {
       try {
-        for await (const news of pool.stream(node, trustCall, null, { signal })) learn(readTrustNews(news))
+        for await (const news of pool.stream(node, trustCall, null, { signal })) learn(readTrustUpdate(news))
       } catch (error) {
         logger.debug({ node, error: messageOf(error) }, 'the stream of trust updates failed')
       }

@@ -221,13 +221,13 @@ export class PeerGossip implements AsyncDisposable {
         // The first pass also reports live nodes, because an earlier `followStore` may have left one hidden.
         if (states.get(id) === standing) continue
         states.set(id, standing)
-        this.#gossip.standing(id, standing, managersScope)
+        this.#gossip.setOwnerState(id, standing, managersScope)
       }
       for (const id of refusals.since(store.view().cluster)) {
         states.delete(id)
         this.#loadAges.forget(id)
         this.#clocks.forget(id)
-        this.#gossip.standing(id, 'removed', managersScope)
+        this.#gossip.setOwnerState(id, 'removed', managersScope)
       }
     }
     look()

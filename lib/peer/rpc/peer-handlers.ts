@@ -119,7 +119,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     manager().desk.credential(identity, readCredentialRequest(value), binding),
   )
   handlers.set('join.trust', (_value, { identity, signal }) =>
-    manager().desk.trustNews(mustRenew(identity) ? 'stranger' : 'member', signal),
+    manager().desk.trustUpdates(mustRenew(identity) ? 'stranger' : 'member', signal),
   )
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))

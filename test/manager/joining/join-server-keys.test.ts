@@ -65,7 +65,7 @@ t.test('no trust update is built for changes that members do not need at once', 
     return trust(to)
   }
   const over = new AbortController()
-  const news = server.trustNews('member', over.signal)
+  const news = server.trustUpdates('member', over.signal)
   await news.next()
   const next = news.next()
   for (const id of ['shortworker1', 'shortworker2']) {

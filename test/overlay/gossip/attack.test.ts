@@ -310,7 +310,7 @@ function afterRemovals(count: number, self = 'm1'): Space {
     random: seededRandom(count),
     accepts: (from, owner) => from === owner || from.startsWith('m'),
   })
-  for (let number = 0; number < count; number++) space.standing(`worker${number}`.padEnd(12, 'x'), 'removed', 0)
+  for (let number = 0; number < count; number++) space.setOwnerState(`worker${number}`.padEnd(12, 'x'), 'removed', 0)
   return space
 }
 
@@ -383,7 +383,7 @@ t.test('temporarily refused owners are listed, in as many messages as needed', a
   for (let number = 0; number < count; number++) {
     const owner = `worker${number}`.padEnd(12, 'x')
     heard(space, owner, deltas(owner, 2 ** 40 + 1, 0, [{ table: 't', key: '', version: 2 ** 40, value: Uint8Array.of(1) }]))
-    space.standing(owner, 'failed', 0)
+    space.setOwnerState(owner, 'failed', 0)
   }
   space.tick(defaultSpaceTiming.hideMs)
   const listed = new Set<string>()
@@ -499,7 +499,7 @@ t.test('a holder survives 20,000 well-formed random messages and sends only vali
     if (random() < 0.01) space.retract(pick(random, ['w1', 'w2']) as string)
     if (random() < 0.01) space.write('t', `own${below(random, 5)}`, Uint8Array.of(1))
     if (random() < 0.01)
-      space.standing(pick(random, ['w1', 'w2']) as string, pick(random, ['alive', 'failed'] as const) as 'alive', nowMs)
+      space.setOwnerState(pick(random, ['w1', 'w2']) as string, pick(random, ['alive', 'failed'] as const) as 'alive', nowMs)
     space.partners(['m2', 'w1'])
     if (round % 500 === 499) space = manager()
   }
@@ -585,7 +585,7 @@ t.test('messages with lists of maximum size do not crash a manager', async (t) =
       gossip.receive(from, encodeGossip(nobody))
       if (random() < 0.1) table.set('own', round)
       for (const owner of gossip.owners(scope).filter(() => random() < 0.05))
-        gossip.standing(owner, pick(random, ['failed', 'removed', 'alive'] as const) as 'failed', scope)
+        gossip.setOwnerState(owner, pick(random, ['failed', 'removed', 'alive'] as const) as 'failed', scope)
       for (const [owner, epoch] of [...gossip.takeClaims(scope)].slice(0, 20)) gossip.retract(scope, owner, epoch)
       clock.advance(below(random, 400))
     }

@@ -71,13 +71,13 @@ function play(steps: readonly Step[], seed: number): string | undefined {
         if (truth[step.node]?.up !== true) break
         net.stop(idOf(step.node))
         ;(truth[step.node] as Truth).up = false
-        for (const { space } of net.nodes.values()) space.standing(idOf(step.node), 'failed', net.nowMs)
+        for (const { space } of net.nodes.values()) space.setOwnerState(idOf(step.node), 'failed', net.nowMs)
         break
       case 'restart':
         if (truth[step.node]?.up !== true) break
         net.stop(idOf(step.node))
         start(step.node)
-        for (const { space } of net.nodes.values()) space.standing(idOf(step.node), 'alive', net.nowMs)
+        for (const { space } of net.nodes.values()) space.setOwnerState(idOf(step.node), 'alive', net.nowMs)
         break
       case 'forget-epoch':
         // The node restarts with a lower epoch, as after a lost disk or a clock that was set back.
@@ -86,7 +86,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
         start(step.node, 'lost-count')
         break
       case 'fail':
-        for (const { space } of net.nodes.values()) space.standing(idOf(step.node), 'failed', net.nowMs)
+        for (const { space } of net.nodes.values()) space.setOwnerState(idOf(step.node), 'failed', net.nowMs)
         break
       case 'split':
         net.split(new Map(truth.map((_its, number) => [idOf(number), (step.mask >> number) & 1])))
@@ -104,7 +104,7 @@ function play(steps: readonly Step[], seed: number): string | undefined {
   net.heal()
   net.loses = () => false
   for (const [number, its] of truth.entries()) {
-    for (const { space } of net.nodes.values()) space.standing(idOf(number), its.up ? 'alive' : 'failed', net.nowMs)
+    for (const { space } of net.nodes.values()) space.setOwnerState(idOf(number), its.up ? 'alive' : 'failed', net.nowMs)
   }
   net.run(15_000)
   const rows = truth.flatMap(({ rows, up }, number) =>

@@ -44,12 +44,12 @@ t.test('the rows of a node that failed for 3 s are back within 1 s of its return
   net.run(2_000)
   const before = net.shown(idOf(0))
   net.split(new Map([[idOf(3), 1], ...[0, 1, 2, 4, 5, 6, 7, 8, 9].map((number) => [idOf(number), 0] as const)]))
-  for (const [id, { space }] of net.nodes) if (id !== idOf(3)) space.standing(idOf(3), 'failed', net.nowMs)
+  for (const [id, { space }] of net.nodes) if (id !== idOf(3)) space.setOwnerState(idOf(3), 'failed', net.nowMs)
   net.run(3_000)
   t.equal(net.shown(idOf(0)), '', 'hidden meanwhile')
   net.heal()
   net.write(idOf(3), 'k0', 'new')
-  for (const { space } of net.nodes.values()) space.standing(idOf(3), 'alive', net.nowMs)
+  for (const { space } of net.nodes.values()) space.setOwnerState(idOf(3), 'alive', net.nowMs)
   net.run(100)
   t.ok(shows(net, idOf(0), `${idOf(3)}/k1=v`), 'at once, from memory')
   t.not(before, '')
@@ -164,7 +164,7 @@ t.test(
     net.split(new Map(Array.from({ length: 12 }, (_each, number) => [idOf(number), number % 2] as const)))
     for (const half of [0, 1])
       for (const { space } of [...net.nodes.values()].filter(({ id }) => Number(id.slice(1)) % 2 !== half))
-        for (let number = half; number < 12; number += 2) space.standing(idOf(number), 'failed', net.nowMs)
+        for (let number = half; number < 12; number += 2) space.setOwnerState(idOf(number), 'failed', net.nowMs)
     for (let minute = 0; minute < 10; minute++) {
       for (let number = 0; number < 12; number++) {
         net.write(idOf(number), `k${minute}`, `minute ${minute}`)
@@ -174,7 +174,7 @@ t.test(
     }
     t.notOk(net.agrees)
     net.heal()
-    for (const { space } of net.nodes.values()) for (const id of net.nodes.keys()) space.standing(id, 'alive', net.nowMs)
+    for (const { space } of net.nodes.values()) for (const id of net.nodes.keys()) space.setOwnerState(id, 'alive', net.nowMs)
     t.ok(until(net, 20_000, () => net.agrees) <= 5_000)
     const rows = net.shown(idOf(0)).match(/=/g) ?? []
     t.equal(rows.length, 12 * 10, 'ten rows of each, and none that was deleted')
@@ -205,7 +205,7 @@ t.test('a removed owner is dropped and refused for ever', async (t) => {
   net.write(idOf(2), 'k', 'v')
   net.run(2_000)
   const deaf = [idOf(0), idOf(1)]
-  for (const id of deaf) net.node(id).space.standing(idOf(2), 'removed', net.nowMs)
+  for (const id of deaf) net.node(id).space.setOwnerState(idOf(2), 'removed', net.nowMs)
   net.write(idOf(2), 'k', 'again')
   net.run(5_000)
   t.equal(net.shown(idOf(0)), '')
@@ -222,7 +222,7 @@ t.test('a failed owner’s rows are forgotten after a day, and come back with it
   net.write(idOf(2), 'k', 'v')
   net.run(1_000)
   net.split(new Map([[idOf(2), 1]]))
-  for (const number of [0, 1]) net.node(idOf(number)).space.standing(idOf(2), 'failed', net.nowMs)
+  for (const number of [0, 1]) net.node(idOf(number)).space.setOwnerState(idOf(2), 'failed', net.nowMs)
   net.run(6_000)
   t.equal(net.node(idOf(0)).space.summary(idOf(2)), undefined)
   net.run(3_000)

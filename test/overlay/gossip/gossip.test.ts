@@ -185,9 +185,9 @@ t.test('a row’s age uses the holder’s clock, and a hidden owner’s rows ret
   w.clock.advance(5_000)
   t.ok((b.ageMs('a') ?? 0) >= 5_000)
   t.equal(b.ageMs('nobody'), undefined)
-  b.standing('a', 'failed')
+  b.setOwnerState('a', 'failed')
   t.equal(load(b).get('a', 'cpu'), undefined)
-  b.standing('a', 'alive')
+  b.setOwnerState('a', 'alive')
   t.equal(load(b).get('a', 'cpu'), 1)
 })
 

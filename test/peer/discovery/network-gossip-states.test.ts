@@ -30,10 +30,10 @@ function worker(t: Test) {
     timing: { flushMs: 10_000, syncMs: 60_000 },
   })
   const judged: string[] = []
-  const standing = gossip.standing.bind(gossip)
-  gossip.standing = (owner, ...rest) => {
+  const setOwnerState = gossip.setOwnerState.bind(gossip)
+  gossip.setOwnerState = (owner, ...rest) => {
     judged.push(owner)
-    standing(owner, ...rest)
+    setOwnerState(owner, ...rest)
   }
   const pool = { link: () => undefined } as unknown as NetworkGossipOptions['pool'] // only the part that is used
   const networks = new NetworkGossip({ node: 'w1', role: 'worker', gossip, pool, clock, managers: () => [] })

@@ -63,7 +63,7 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
         return { ...answer, certificate: issue(publicKey, clock.wallMs()) }
       },
     }),
-    newsWithin: async (_ms: number, signal?: AbortSignal) => {
+    waitForChange: async (_ms: number, signal?: AbortSignal) => {
       const over = deferred()
       signal?.addEventListener('abort', () => over.resolve(), { once: true })
       await Promise.race([news.promise, over.promise])
