@@ -1,0 +1,105 @@
+/** Start-up steps that establish who a peer is and which cluster it belongs to. */
+
+import type { ManagerAddress } from '../../api/session.js'
+import type { SkeinError } from '../../base/errors.js'
+import { KeyStore, parseJoinString } from '../../security/index.js'
+import type { ManagerChoice } from '../client/manager-choice.js'
+import { Seeds } from '../client/seeds.js'
+import { removeOpenControlFile } from '../directory/control-file-location.js'
+import { nextEpoch, readIdentity } from '../directory/state-dir.js'
+import { SeedKeeper } from '../joining/rediscover-managers.js'
+import { planPeer } from '../joining/startup-plan.js'
+import type { StartupWatch } from '../joining/startup-watch.js'
+import { checkSameCluster } from '../joining/verify-cluster.js'
+import { KeyWork } from '../keys/key-maintenance.js'
+import { OwnKeys } from '../keys/own-keys.js'
+import { systemLookup, systemRandom } from '../machine/system-world.js'
+import { askedJoin, askedPassphrase } from '../options.js'
+import { throwIfStopping } from '../parts.js'
+import type { PeerState } from './peer-state.js'
+
+/** Determines this peer's identity and keys. */
+export async function loadIdentity(peer: PeerState): Promise<void> {
+  const stored = peer.dir === undefined ? undefined : await readIdentity(peer.dir)
+  peer.stored = stored
+  const { dir, join, name, isNamed, passphrase } = peer.options
+  const store = dir === undefined ? undefined : new KeyStore(dir)
+  const { signal } = peer.stopping
+  // The app's callbacks may be slow, so a stop aborts them: afterwards another peer may own the directory.
+  const words = await askedPassphrase(passphrase, signal)
+  const keys = await store?.read(words)
+  if (words !== undefined && store?.seals === false) await store.setPassphrase(words)
+  if (words !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
+  const joinString = await askedJoin(join, stored !== undefined, signal)
+  if (joinString !== undefined) peer.seeds = new Seeds(parseJoinString(joinString).addresses, systemLookup, peer.clock)
+  const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
+  const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
+  peer.identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, peer.clock.wallMs()) }
+  peer.keys = new OwnKeys(plan.keys, store, peer.clock)
+  throwIfStopping(peer.stopping.signal)
+  // Save the keys before any other peer sees them, so that a restart after a crash uses the same key.
+  await peer.keys.save()
+  peer.plan = { invitation: plan.invitation, doubtful: plan.doubtful }
+}
+
+export async function verifyCluster(peer: PeerState): Promise<void> {
+  const [token, seeds] = [peer.plan?.doubtful, peer.seeds]
+  if (token === undefined || seeds === undefined) return
+  const [{ dir }, { cluster }, { transport }, { signal }] = [peer.options, peer.known(), peer.network, peer.stopping]
+  await checkSameCluster({ dir, cluster, token, seeds, transport, clock: peer.clock, random: systemRandom, signal })
+}
+
+export async function enterCluster(peer: PeerState): Promise<void> {
+  const invitation = peer.plan?.invitation
+  if (invitation === undefined) return
+  await peer.identity.save() // persist the node id first, so that a retry after a crash joins as the same node
+  const { expect, availability, labels, logger } = peer.options
+  peer.identity.now = await peer.comingIn.enter({
+    invitation,
+    expect,
+    identity: peer.known(),
+    availability,
+    labels,
+    isEphemeral: peer.dir === undefined,
+    own: peer.ownKeys(),
+    pool: peer.thePool(),
+    lookup: systemLookup,
+    startupWatch: peer.startupWatch as StartupWatch,
+    clock: peer.clock,
+    random: systemRandom,
+    logger,
+    signal: peer.stopping.signal,
+  })
+}
+
+export function startSeedKeeper(peer: PeerState): void {
+  const [seeds, pool, clock] = [peer.seeds, peer.thePool(), peer.clock]
+  const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
+  const heard = (news: readonly ManagerAddress[]): void => peer.identity.heardManagers(news)
+  const refused = (error: SkeinError): void => peer.startupWatch?.fail(error)
+  peer.seedKeeper = new SeedKeeper({ node: peer.id, seeds, pool, clock, manager, managers, heard, refused })
+  peer.seedKeeper.start()
+}
+
+export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
+  const work = new KeyWork({
+    own: peer.ownKeys(),
+    pool: peer.thePool(),
+    dir: peer.dir,
+    clock: peer.clock,
+    random: systemRandom,
+    logger: peer.options.logger,
+    signal: peer.stopping.signal,
+    self: () => peer.known(),
+    manager: () => peer.manager,
+    managers: () => peer.managerAddresses(),
+    managerLink: (deadlineMs) => choice.link(deadlineMs, undefined),
+    removed: (nodes) => {
+      for (const each of [peer.membership, peer.gossip?.networks, peer.ingress]) each?.remove(nodes)
+      for (const each of [peer.gossip?.endpoints.announcements, peer.eventSources]) each?.remove(nodes)
+    },
+    renewed: async (keys, answer) => await peer.roles?.renewed(keys, answer),
+  })
+  work.start()
+  peer.keyWork = work
+}

@@ -1,0 +1,138 @@
+/** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
+
+import type { LinkCaller } from '../../api/link-caller.js'
+import type { SkeinError } from '../../base/errors.js'
+import { Ingress } from '../../ingress/index.js'
+import { tcpTriage } from '../../overlay/swim/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { Identity } from '../../security/index.js'
+import { followAddress } from '../address/follow-address.js'
+import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
+import { systemRandom, thisMachinesAddresses, thisMachinesSourceTo } from '../machine/system-world.js'
+import { openDatagrams } from '../membership/datagrams.js'
+import { PeerGossip } from '../membership/peer-gossip.js'
+import { PeerMembership } from '../membership/peer-membership.js'
+import { throwIfStopping } from '../parts.js'
+import { callEngine } from '../rpc/engine-calls.js'
+import { localLogs } from '../rpc/local-logs.js'
+import { installHandlers } from '../rpc/peer-handlers.js'
+import { type PeerState, started } from './peer-state.js'
+
+export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<void> {
+  installHandlers(peer.handlers, {
+    agent: () => peer.agent,
+    manager: () => peer.manager,
+    managers: () => peer.managerAddresses(),
+    pool: () => peer.thePool(),
+    clock: peer.clock,
+    relay,
+    engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
+    ingress: () => started(peer.ingress, 'ingress'),
+    meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),
+    localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
+  })
+  peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last: peer.stored?.address })
+}
+
+async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
+  const { transport } = peer.network
+  const host = {
+    node: peer.id,
+    credentials: peer.ownKeys().credentials,
+    admit: (identity: Identity, _process: string, version: number) => admit(peer, identity, version),
+    handlers: peer.handlers,
+    onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
+  }
+  const options = { clock: peer.clock, random: systemRandom, ...(transport && { transport }) }
+  return await openPool(listen, peer.known().role, host, options)
+}
+
+function admit(peer: PeerState, identity: Identity, version: number): SkeinError | undefined {
+  return peer.manager === undefined ? peer.ownKeys().admit(identity.node) : peer.manager.admit(identity, version)
+}
+
+function onRaftFrame(peer: PeerState, from: string, whole: Uint8Array): void {
+  const manager = peer.manager
+  const found = manager?.links.unwrap(from, whole)
+  if (manager !== undefined && found !== undefined) manager.raft.receive(found.from, found.frame)
+}
+
+export async function chooseAddress(peer: PeerState): Promise<void> {
+  const others = [
+    ...((await peer.seeds?.list()) ?? []),
+    ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
+  ]
+  const surroundings = { interfaces: thisMachinesAddresses(), sourceTo: thisMachinesSourceTo, others }
+  const address = await advertisedAddress(peer.thePool(), peer.options.advertise, surroundings)
+  peer.identity.now = { ...peer.known(), address }
+}
+
+export function watchAddress(peer: PeerState): void {
+  const [{ advertise, logger }, { signal }, { address: bound }] = [peer.options, peer.stopping, peer.thePool()]
+  const [node, told, clock, managers] = [peer.id, peer.known().address, peer.clock, () => peer.managerAddresses()]
+  const moved = async (address: string): Promise<void> => {
+    const kept = peer.identity.keep({ ...peer.known(), address })
+    for (const each of [peer.membership, peer.gossip?.ownEndpoints]) each?.moved(address)
+    peer.agent?.registerAnew()
+    peer.keyWork?.renewControlFile()
+    await kept
+  }
+  const machine = { interfaces: thisMachinesAddresses, sourceTo: thisMachinesSourceTo }
+  followAddress({ node, bound, advertise, told, clock, logger, signal, managers, moved, ...machine })
+}
+
+export function startGossip(peer: PeerState): void {
+  const pool = peer.thePool()
+  const { node, role, epoch, address } = peer.known()
+  const managers = (): string[] => peer.managerAddresses().map((each) => each.node)
+  peer.gossip = new PeerGossip({ node, role, epoch, address, pool, clock: peer.clock, random: systemRandom, managers })
+  peer.gossip.start()
+}
+
+export async function startDatagrams(peer: PeerState): Promise<void> {
+  if (!peer.options.datagrams) return
+  const [{ node, cluster, epoch }, { address }, own] = [peer.known(), peer.thePool(), peer.ownKeys()]
+  const sealing = { node, cluster, epoch, keyring: () => own.keyring }
+  peer.datagrams = await openDatagrams({ ...sealing, address, open: peer.network.datagrams, logger: peer.options.logger })
+}
+
+export async function startMembership(peer: PeerState): Promise<void> {
+  const { node, epoch, address } = peer.known()
+  const [pool, own, { logger }] = [peer.thePool(), peer.ownKeys(), peer.options]
+  const membership = await PeerMembership.open({
+    node,
+    epoch,
+    address,
+    pool,
+    datagrams: peer.datagrams,
+    triage: peer.network.triage ?? tcpTriage(peer.clock),
+    clock: peer.clock,
+    random: systemRandom,
+    logger,
+    file: peer.dir?.members,
+    checkDir: () => peer.theDirectory().check(),
+  })
+  throwIfStopping(peer.stopping.signal)
+  peer.membership = membership
+  membership.start()
+  membership.remove([...own.removed])
+  peer.theGossip().networks.followMembers(membership)
+  peer.theGossip().endpoints.announcements.follow(node, membership, peer.stopping.signal)
+}
+
+export function startIngress(peer: PeerState): void {
+  const { cluster, node, name } = peer.known()
+  peer.ingress = new Ingress({
+    listed: (service) => peer.theGossip().endpoints.list({ service }),
+    identity: { cluster, node, name },
+    address: () => peer.known().address,
+    options: peer.options,
+    pool: peer.thePool(),
+    membership: started(peer.membership, 'membership'),
+    clock: peer.clock,
+    random: systemRandom,
+  })
+  peer.ingress.start()
+  peer.theGossip().endpoints.routes = peer.ingress.routes
+  peer.theGossip().endpoints.clients = peer.ingress.names.clients
+}

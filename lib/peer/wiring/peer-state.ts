@@ -1,0 +1,115 @@
+import type { Agent } from '../../agent/index.js'
+import type { ManagerAddress } from '../../api/session.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Ingress } from '../../ingress/index.js'
+import type { Manager } from '../../manager/index.js'
+import type { DatagramLane } from '../../overlay/datagram/index.js'
+import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import type { Seeds } from '../client/seeds.js'
+import type { OwnDirectory } from '../directory/data-directory.js'
+import { OwnIdentity } from '../directory/identity-file.js'
+import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
+import type { EventSources } from '../event-sources.js'
+import { ComingIn } from '../joining/enter-cluster.js'
+import type { SeedKeeper } from '../joining/rediscover-managers.js'
+import type { Plan } from '../joining/startup-plan.js'
+import type { StartupWatch } from '../joining/startup-watch.js'
+import type { KeyWork } from '../keys/key-maintenance.js'
+import type { OwnKeys } from '../keys/own-keys.js'
+import { systemClock } from '../machine/system-world.js'
+import type { PeerGossip } from '../membership/peer-gossip.js'
+import type { PeerMembership } from '../membership/peer-membership.js'
+import type { ResolvedPeerOptions } from '../options.js'
+import type { RoleChange } from '../role-change.js'
+import type { SessionFinder } from '../session/session-finder.js'
+import type { PeerNetwork } from '../types.js'
+
+/** What the parts of one peer share. A part is undefined until its start-up step has run; `peer.ts` lists the order. */
+export class PeerState {
+  readonly network: PeerNetwork
+  readonly options: ResolvedPeerOptions
+  readonly clock: Clock
+  readonly stopping = new AbortController()
+  readonly identity: OwnIdentity
+  readonly handlers = new Map<string, RpcHandler>()
+  readonly comingIn = new ComingIn()
+  startupWatch: StartupWatch | undefined
+  /** The identity found in the directory; undefined at the first start. */
+  stored: StoredIdentity | undefined
+  plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
+  seeds: Seeds | undefined
+  seedKeeper: SeedKeeper | undefined
+  directory: OwnDirectory | undefined
+  keys: OwnKeys | undefined
+  keyWork: KeyWork | undefined
+  pool: LinkPool | undefined
+  roles: RoleChange | undefined
+  ingress: Ingress | undefined
+  agent: Agent | undefined
+  gossip: PeerGossip | undefined
+  finder: SessionFinder | undefined
+  datagrams: DatagramLane | undefined
+  membership: PeerMembership | undefined
+  usableSinceMs: number | undefined
+  eventSources: EventSources | undefined
+
+  constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
+    this.network = network
+    this.options = options
+    this.identity = new OwnIdentity(
+      () => this.dir,
+      () => this.theDirectory().check(),
+      options.logger,
+    )
+    this.clock = network.clock ?? systemClock
+  }
+
+  get id(): string {
+    return this.known().node
+  }
+
+  managerAddresses(): readonly ManagerAddress[] {
+    return this.manager?.managers() ?? this.known().managers
+  }
+
+  /** Undefined on a worker. */
+  get manager(): Manager | undefined {
+    return this.roles?.part?.manager
+  }
+
+  /** Also undefined until a new manager knows a leader. Until then the peer acts as a worker. */
+  get usableManager(): Manager | undefined {
+    return this.roles?.part?.isUsable === true ? this.manager : undefined
+  }
+
+  known(): StoredIdentity {
+    return this.identity.now
+  }
+
+  ownKeys(): OwnKeys {
+    if (this.keys === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer is not started', { what: 'peer' })
+    return this.keys
+  }
+
+  thePool(): LinkPool {
+    return started(this.pool, 'links')
+  }
+
+  theGossip(): PeerGossip {
+    return started(this.gossip, 'gossip')
+  }
+
+  get dir(): StateDir | undefined {
+    return this.directory?.dir
+  }
+
+  theDirectory(): OwnDirectory {
+    return started(this.directory, 'storage')
+  }
+}
+
+export function started<T>(part: T | undefined, what: string): T {
+  if (part === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', `the peer has no ${what}`, { what })
+  return part
+}

@@ -1,0 +1,138 @@
+/** Start-up steps for a peer's work: the manager, if it is one, and the agent. */
+
+import { join } from 'node:path'
+import { Agent } from '../../agent/index.js'
+import { deferred } from '../../base/deferred.js'
+import type { Coordinator } from '../../coordination/index.js'
+import type { AppEvents } from '../app-events.js'
+import { forgetManagersData } from '../directory/remove-manager-data.js'
+import { shared } from '../directory/shared-storage.js'
+import type { StartupWatch } from '../joining/startup-watch.js'
+import type { OwnCaller } from '../local-caller.js'
+import { describeNode } from '../machine/describe-node.js'
+import { HealthMeter } from '../machine/health-meter.js'
+import { freeDiskBytes, systemRandom } from '../machine/system-world.js'
+import { throwIfStopping } from '../parts.js'
+import { RoleChange } from '../role-change.js'
+import { engineStoreHost } from '../rpc/engine-calls.js'
+import { localLogs } from '../rpc/local-logs.js'
+import { taskAsker } from '../rpc/task-access.js'
+import { SessionFinder } from '../session/session-finder.js'
+import { type PeerState, started } from './peer-state.js'
+
+export async function startRoles(peer: PeerState, coordinator: Coordinator, events: AppEvents): Promise<void> {
+  const [gossip, membership] = [peer.theGossip(), started(peer.membership, 'membership')]
+  const [pool, own, startupWatch] = [peer.thePool(), peer.ownKeys(), peer.startupWatch as StartupWatch]
+  const [dir, storage, { logger }] = [peer.dir, peer.theDirectory().storage, peer.options]
+  peer.roles = new RoleChange({
+    own,
+    pool,
+    logger,
+    self: () => peer.known(),
+    keep: (identity) => peer.identity.keep(identity),
+    managers: () => peer.managerAddresses(),
+    openManager: async () => {
+      // Loaded lazily: the manager is half of all modules, and a worker does not need them.
+      const { ManagerPart } = await import('../manager-part.js')
+      return await ManagerPart.open({
+        options: peer.options,
+        dir,
+        storage,
+        pool,
+        own,
+        gossip,
+        membership,
+        startupWatch,
+        clock: peer.clock,
+        self: () => peer.known(),
+        tookPart: () => tookPart(peer),
+        learn: (news) => peer.keyWork?.learn(news),
+        levelIs: (level) => peer.identity.levelIs(level),
+        leaderChanged: (leader, term) => {
+          coordinator.leadsIn(leader === peer.id ? term : undefined)
+          events.tell('leader', { leader, term })
+        },
+        unheard: () => peer.keyWork?.renew(),
+        ingress: () => started(peer.ingress, 'ingress'),
+        askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
+        localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
+      })
+    },
+    settle: () => settleRole(peer),
+    forget: () => forgetManagersData(dir, storage),
+    fail: (error) => startupWatch.fail(error),
+  })
+  await peer.roles.begin()
+}
+
+async function tookPart(peer: PeerState): Promise<void> {
+  const { founding: _, ...rest } = peer.known()
+  await peer.identity.keep({ ...rest, hasLog: true })
+  await peer.ownKeys().founded()
+}
+
+/** Adapts gossip and the control file to the current role. */
+export function settleRole(peer: PeerState): void {
+  peer.theGossip().become(peer.known().role)
+  peer.keyWork?.renewControlFile()
+  peer.eventSources?.roleMayHaveChanged()
+}
+
+/** A manager without a quorum can already serve stale reads and explain why it refuses writes. */
+export async function startControlFileEarly(peer: PeerState): Promise<void> {
+  if (peer.manager?.store.view().cluster !== undefined) await peer.keyWork?.startControlFile()
+}
+
+export async function startAgent(peer: PeerState, caller: OwnCaller, fail: (error: unknown) => Promise<void>): Promise<void> {
+  const [pool, gossip] = [peer.thePool(), peer.theGossip()]
+  const finder = new SessionFinder({
+    node: peer.id,
+    pool,
+    clock: peer.clock,
+    random: systemRandom,
+    manager: () => peer.usableManager,
+    managers: () => peer.managerAddresses(),
+  })
+  peer.finder = finder
+  const registered = deferred()
+  for (const { store } of peer.options.drivers) store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id))
+  peer.agent = new Agent({
+    node: peer.id,
+    description: async () => describeNode(peer.options.drivers),
+    address: () => peer.known().address,
+    drivers: peer.options.drivers,
+    driverDir: (name) => peer.dir && join(peer.dir.path, 'tasks', `driver-${name}`),
+    storage: shared(peer.theDirectory().storage),
+    clock: peer.clock,
+    random: systemRandom,
+    logger: peer.options.logger,
+    connect: (signal) => finder.connect(signal),
+    rows: gossip.ownTasks,
+    witness: gossip.ownEndpoints,
+    traffic: peer.ingress,
+    // First called when a session opens.
+    onManagers: (managers) => {
+      peer.identity.heardManagers(managers)
+      finder.heardManagers()
+      void peer.eventSources?.sessionChanged()
+      registered.resolve()
+    },
+  })
+  await peer.agent.start()
+  throwIfStopping(peer.stopping.signal)
+  const health = new HealthMeter({
+    diskFreeBytes: async () => (peer.dir === undefined ? undefined : await freeDiskBytes(peer.dir.path)),
+    syncSeconds: () => peer.manager?.raft.metrics().fsyncSeconds,
+    datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),
+    certificate: () => peer.ownKeys().credentials.certificate,
+  })
+  gossip.meterLoad(peer.agent, () => health.sample())
+  // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.
+  void peer.agent.ended.then((error) => {
+    if (error === undefined) return
+    registered.reject(error)
+    if (peer.usableSinceMs !== undefined) void fail(error)
+  })
+  await peer.startupWatch?.waitFor('a session with the leader', registered.promise)
+  peer.usableSinceMs = peer.clock.now()
+}
