@@ -4,9 +4,7 @@
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
-import type { Agent } from 'node:http'
 import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
-import type { EngineNetwork } from '../model/network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { ResolvedPort } from '../model/port.js'
 import type { ServiceSpec } from '../model/service.js'
@@ -17,8 +15,15 @@ import type { Hold, UrlWhy } from './http-control.js'
 import type { Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
+import type { Endpoint, Networks } from './network-types.js'
+import type { Configs, Secrets } from './payload-types.js'
 import type { DrainCall, Rollout, ServiceRollouts } from './rollout-types.js'
 import type { Topics } from './topics/types.js'
+import type { Change, Followed, FollowOptions, Goal, Progress, WatchOptions } from './watch-types.js'
+
+export type * from './network-types.js'
+export type * from './payload-types.js'
+export type * from './watch-types.js'
 
 /** Raft index of the last change; opaque, comparable. */
 export type Version = number
@@ -224,104 +229,6 @@ export interface LogLine {
   readonly continues?: true
 }
 
-export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
-
-/** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
-export interface KeyObject extends Meta {
-  /** Absent if the change comes from a manager of release 0.1.0. */
-  readonly value?: Uint8Array
-}
-
-/**
- * For the kind `kv`, `object` and `was` are of type `KeyObject`.
- *
- * `version` is your position in the stream. A watch with `since: version` resumes at the next change, on any manager. One
- * command may change many objects. Its last change has the command's version, and its earlier changes have slightly lower,
- * fractional versions. For conditional writes, use `object.version`.
- */
-export type Change =
-  | {
-      readonly type: 'set'
-      readonly kind: Kind
-      readonly version: Version
-      readonly object: Meta
-      readonly was: Meta | undefined
-    }
-  | { readonly type: 'removed'; readonly kind: Kind; readonly version: Version; readonly was: Meta }
-  /** Nothing new, still connected; at least every 10 s while the cluster has a leader. */
-  | { readonly type: 'mark'; readonly version: Version }
-  /** The reader was too slow, or `since` is too old. List the objects again, then keep reading. */
-  | { readonly type: 'resync'; readonly version: Version }
-
-export interface WatchOptions {
-  /** The kinds of object to watch. Default: all. */
-  readonly kinds?: readonly Kind[]
-  /**
-   * Starts after this version, taken from a list or from the last handled event of a watch with the same kinds. No change is
-   * skipped or repeated. If that is no longer possible, the watch yields `resync`. Default: start now.
-   */
-  readonly since?: Version
-  readonly signal?: AbortSignal
-}
-
-export interface Progress {
-  readonly desired: number
-  readonly running: number
-  readonly phase: 'rolling' | 'rolling-back' | 'verifying' | 'converged'
-  /** What the rollout waits for, or why it rolls back. */
-  readonly reason?: string
-  readonly slots: readonly {
-    readonly slot: number
-    readonly state: string
-    readonly node: string | undefined
-    readonly why: string
-  }[]
-  /** Tasks that should stop but whose processes may still run. Absent if there are none. */
-  readonly ending?: readonly TaskRest[]
-  /** Like `ending`, but on nodes that are down. Their state is unknown, and they are not waited for. Absent if there are none. */
-  readonly away?: readonly TaskRest[]
-}
-
-/** A task that should stop but has not ended yet. */
-export interface TaskRest {
-  /** Task id. */
-  readonly task: string
-  /** `web.1` */
-  readonly name: string
-  /** Name of its node. */
-  readonly node: string
-  readonly state: TaskState
-}
-
-/** What `follow` waits for. */
-export type Goal =
-  /**
-   * Every slot of the service runs the current spec, and all obsolete tasks have ended. With `specVersion`, the goal fails with
-   * ERR_SKEIN_VERSION_CONFLICT if another deploy supersedes that version.
-   */
-  | { readonly type: 'converged'; readonly service: string; readonly specVersion?: number }
-  /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
-  | { readonly type: 'removed'; readonly service: string }
-  /** Every process on a drained node has ended. */
-  | { readonly type: 'drained'; readonly node: string }
-
-export interface FollowOptions {
-  readonly signal?: AbortSignal
-  /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
-  readonly timeoutMs?: number
-  /**
-   * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
-   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less.
-   */
-  readonly monitorMs?: number
-}
-
-/** An update on one goal. Each goal ends with exactly one `reached` or `failed`. */
-export type Followed =
-  | { readonly goal: Goal; readonly state: 'under way' | 'reached'; readonly progress: Progress }
-  /** `progress` is the last that was seen, if any. */
-  | { readonly goal: Goal; readonly state: 'failed'; readonly error: Error; readonly progress: Progress | undefined }
-
 export interface Filter {
   readonly name?: string
   readonly labels?: Readonly<Record<string, string>>
@@ -365,165 +272,6 @@ export interface Services extends ServiceRollouts {
    */
   endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
 }
-
-/** A value that only the tasks of services that reference it can read. The API never returns the value. */
-export interface Secret extends Meta {
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-}
-
-/** A new secret or config. */
-export interface PayloadSpec {
-  readonly name: string
-  /** 1 byte to 500 KiB (a secret) or 1,000 KiB (a config); a text is taken as UTF-8. */
-  readonly data: Uint8Array | string
-  readonly labels?: Readonly<Record<string, string>>
-}
-
-export type SecretSpec = PayloadSpec
-export type ConfigSpec = PayloadSpec
-
-export interface Secrets {
-  /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
-  create(spec: SecretSpec, o?: Call): Promise<Secret>
-  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-  get(ref: string, o?: Call): Promise<Secret>
-  /** Whether the secret has exactly this value. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key) */
-  matches(ref: string, data: Uint8Array | string, o?: Call): Promise<boolean>
-  list(filter?: Filter, o?: Call): Promise<List<Secret>>
-  /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
-  update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them */
-  remove(ref: string, o?: Call): Promise<void>
-}
-
-/** A non-secret value for the tasks of services that reference it. Operators can read it back. */
-export interface Config extends Meta {
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-  readonly sizeBytes: number
-}
-
-export interface ConfigWithData extends Config {
-  readonly data: Uint8Array
-}
-
-export interface Configs {
-  /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
-  create(spec: ConfigSpec, o?: Call): Promise<Config>
-  /**
-   * Looks up by name, id or unique id prefix of at least six characters.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN
-   */
-  get(ref: string, o?: Call): Promise<ConfigWithData>
-  /** Lists configs without their data. @throws ERR_SKEIN_FORBIDDEN */
-  list(filter?: Filter, o?: Call): Promise<List<Config>>
-  /**
-   * Sets labels; null removes a label. The data is immutable, so new data needs a new config.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN
-   */
-  update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Config>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
-  remove(ref: string, o?: Call): Promise<void>
-}
-
-/** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
-export interface Network extends Meta {
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-  readonly engine?: EngineNetwork
-}
-
-export interface NetworkSpec {
-  readonly name: string
-  /** Applies to containers only. */
-  readonly engine?: EngineNetwork
-  readonly labels?: Readonly<Record<string, string>>
-}
-
-export interface Networks {
-  /**
-   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (over 1,000 networks), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a
-   * worker's key)
-   */
-  create(spec: NetworkSpec, o?: Call): Promise<Network>
-  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-  get(ref: string, o?: Call): Promise<Network>
-  list(filter?: Filter, o?: Call): Promise<List<Network>>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default` */
-  remove(ref: string, o?: Call): Promise<void>
-}
-
-/** The address of a running task, as reported by its node. */
-export interface Endpoint {
-  /** Task id. */
-  readonly task: string
-  /** `web.1` */
-  readonly name: string
-  readonly service: string
-  readonly serviceName: string
-  readonly slot: number
-  /** Node id. */
-  readonly node: string
-  /** The sorted names of the networks on which the endpoint is visible. */
-  readonly networks: readonly string[]
-  /** The node's host, as the node advertises itself. */
-  readonly host: string
-  /** The first 16 ports of `host` that lead to this very task. If the service declares none: the task's variable PORT. */
-  readonly ports: readonly number[]
-  /** The published ports of the service, if it has any. */
-  readonly published?: readonly ResolvedPort[]
-  /** `draining`: the task is stopping. */
-  readonly state: 'ready' | 'draining'
-  /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */
-  readonly eligible: boolean
-  /** The addresses given to `peer.announce`. Such an endpoint has no task: `task` is `name@node`, and `slot` is 0. */
-  readonly announced?: Readonly<Record<string, string>>
-  /** The task's last health probe failed. The endpoint is then eligible only while no task of its service is healthy. */
-  readonly failing?: true
-}
-
-/** An endpoint as last delivered and as it is now. Intermediate changes are merged. */
-export interface EndpointChange {
-  readonly prev: Endpoint | undefined
-  readonly next: Endpoint | undefined
-}
-
-export interface EndpointFilter {
-  /** Name or id of a service. */
-  readonly service?: string
-  /** Name of a network. */
-  readonly network?: string
-}
-
-/**
- * Service endpoints, read from this process's memory without a network call. The last known state stays available while managers
- * are unreachable. A worker sees the networks of its own tasks. A manager sees all networks.
- */
-export interface Endpoints {
-  /** The current endpoints, ordered by service and slot. */
-  list(filter?: EndpointFilter): readonly Endpoint[]
-  /**
-   * Yields the current endpoints, then the changes since the previous read, however slow the reader is. Ends when the signal
-   * aborts or the peer stops.
-   */
-  watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
-  /** One eligible endpoint, a different one in turn. Undefined if there is none. @param service `shop_web`, `web.shop` or an id. */
-  pick(service: string): Endpoint | undefined
-  /**
-   * A loopback address that passes each TCP connection to a healthy task on any node, until the peer stops.
-   * @param port A port's name, or the number on which the tasks listen. Default: the unnamed port, or else the first.
-   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
-   */
-  address(service: string, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
-  /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/names.md. */
-  agent(): Agent
-  /** As `agent`, for `fetch('http://web/', { dispatcher })`. */
-  dispatcher(): FetchDispatcher
-}
-
-/** The `dispatcher` option of Node's `fetch`. The DOM's types do not have that option. */
-export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatcher } ? NonNullable<Dispatcher> : object
 
 export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
   /** Standard input, and new sizes of the terminal. Default: no input. */
