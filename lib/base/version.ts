@@ -6,3 +6,10 @@ export const releaseVersion = '0.3.0'
  * of its two ends. A cluster uses the level that all its managers support (`model/level`).
  */
 export const releaseLevel = 3
+
+const firstReleases = ['0.1.0', '0.2.0', '0.3.0']
+
+/** The oldest release that understands a level. */
+export function firstReleaseOf(level: number): string {
+  return firstReleases[level - 1] ?? releaseVersion
+}

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
 import { ReleaseYard, withoutFirstRelease } from './releases.js'
@@ -25,12 +26,12 @@ t.test(
     t.equal((await client.clusterStatus()).level ?? 1, 1, 'one manager is old: nothing new is used')
     await m1.end('SIGTERM')
     const last = await yard.start('this', 'm1')
-    while ((await client.clusterStatus()).level !== 2) await client.nodes.list()
+    while ((await client.clusterStatus()).level !== releaseLevel) await client.nodes.list()
 
     await last.end('SIGTERM')
     const own = yard.spawn('first', 'm1')
     await once(own.child, 'exit')
-    t.match(own.words(), /start it with skein 0\.2\.0 or newer/, 'its own directory says so')
+    t.match(own.words(), /start it with skein 0\.3\.0 or newer/, 'its own directory says so')
     await yard.start('this', 'm1')
 
     const newcomer = yard.spawn('first', 'm4', ...join)

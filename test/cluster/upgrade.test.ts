@@ -1,4 +1,5 @@
 import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { type ReleasePeer, ReleaseYard, withoutFirstRelease, writer } from './releases.js'
 
@@ -48,8 +49,8 @@ for (const order of ['leader first', 'leader last'] as const) {
       t.ok(load.acknowledged.length > 100)
       t.comment(`${load.acknowledged.length} writes, longest time without one ${Math.round(load.longestGapMs())} ms`)
       const { items: nodes } = await client.nodes.list()
-      t.strictSame(new Set(nodes.map(({ description }) => description?.software?.level)), new Set([2]))
-      t.equal((await client.clusterStatus()).level, 2)
+      t.strictSame(new Set(nodes.map(({ description }) => description?.software?.level)), new Set([releaseLevel]))
+      t.equal((await client.clusterStatus()).level, releaseLevel)
     },
   )
 }

@@ -3,7 +3,7 @@ import { access, mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { releaseLevel, releaseVersion } from '../../base/version.js'
+import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
 import { diskFull, writeWhole } from '../../storage/index.js'
 
 /**
@@ -28,7 +28,7 @@ const manager = v.object({ node: v.string(), address: v.string() })
 
 /** Release 0.1.0 opens only format 1 and quotes any other value in its error, so the value includes the remedy. */
 function writeFormat(level: number): number | string {
-  return level === 1 ? 1 : `${level}: start it with skein ${releaseVersion} or newer`
+  return level === 1 ? 1 : `${level}: start it with skein ${firstReleaseOf(level)} or newer`
 }
 
 function readFormat(format: number | string): number {

@@ -165,3 +165,15 @@ t.test('a file that cannot be read or written gives a directory error, not a raw
   await t.rejects(writeIdentity(dir, identity), refused)
   await t.rejects(writeControlFile(dir, 'skein://x@127.0.0.1:1', 'disk'), refused)
 })
+
+t.test('the format names the oldest release that opens it, not the release that wrote it', async (t) => {
+  const dir = await openStateDir(t.testdir())
+  for (const [format, stored] of [
+    [1, 1],
+    [2, '2: start it with skein 0.2.0 or newer'],
+    [3, '3: start it with skein 0.3.0 or newer'],
+  ] as const) {
+    await writeIdentity(dir, { ...identity, format })
+    t.has(JSON.parse(readFileSync(`${dir.path}/identity.json`, 'utf8')), { format: stored })
+  }
+})
