@@ -10,6 +10,7 @@ const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
 for (const [format, id, said] of [
   ['format-1', '9qe6zucrk7ca', 'release-1 '],
   ['format-2', 'hnkllaet8d2d', 'release-2 '],
+  ['format-3', '9htkr4hdnut0', 'release-3 hunter2'],
 ] as const) {
   t.test(`a directory of ${format} opens whole`, { timeout: 120_000 }, async (t) => {
     const dir = join(freshDir(t), 'm1')
@@ -32,3 +33,23 @@ for (const [format, id, said] of [
     )
   })
 }
+
+t.test('a directory of format-3 keeps the rows that came with level 3', { timeout: 120_000 }, async (t) => {
+  const dir = join(freshDir(t), 'm1')
+  cpSync(join(stored, 'format-3'), dir, { recursive: true })
+  const peer = await startPeer(t, { dir })
+  t.equal(await peer.kv.increment('visits'), 8)
+  t.match(await peer.services.versions('web'), [{ specVersion: 2 }, { specVersion: 1, verdict: 'good' }])
+  t.match((await peer.services.get('db')).spec, { ports: [{ target: 5432 }], task: { image: 'db:1' } })
+  t.match((await peer.services.get('migrate')).job, { state: 'succeeded', completed: 1 })
+  t.match(await peer.networks.get('back'), { engine: { internal: true } })
+  t.match(await peer.volumes.get('data'), { nodeName: 'm1', services: ['db'] })
+  t.match((await peer.registries.list()).items, [{ username: 'deploy' }])
+  const sweep = (await peer.duties.list()).items.find(({ name }) => name === 'sweep')
+  t.equal(sweep?.runs[0]?.fence, 301n)
+  await using lock = await peer.locks.acquire('schema')
+  t.ok(lock.fence > 302n, 'the fence is above that of the last holder')
+  const events: string[] = []
+  for await (const { kind, action, name } of peer.events({ since: new Date(0) })) events.push(`${kind} ${action} ${name}`)
+  t.ok(events.includes('rollout completed web'))
+})
