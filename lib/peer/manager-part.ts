@@ -169,6 +169,7 @@ export class ManagerPart {
     }
     if (this.#stopping.signal.aborted) return
     this.#isUsable = true
+    this.#adoptStoredKeyring()
     const { founding, hasLog } = self()
     if (founding !== true && hasLog === true) return
     try {
@@ -177,6 +178,12 @@ export class ManagerPart {
       startupWatch.fail(error)
       throw error
     }
+  }
+
+  /** Replaying the log reports no change, and a sole manager has no other manager that would send it the datagram keys. */
+  #adoptStoredKeyring(): void {
+    const { store, desk } = this.manager
+    if (store.view().cluster !== undefined) this.#world.own.keyring ??= desk.trust('member').keyring
   }
 
   /** Resolves when this manager leads, or knows a leader and has its own node record, or is stopped. */
