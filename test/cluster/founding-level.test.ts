@@ -1,0 +1,24 @@
+import t from 'tap'
+import { makeFoundingToken } from '../../lib/index.js'
+import { freePorts, freshDir, startPeer } from './support.js'
+
+// Several founders begin at level 1. The level rises once all of them have registered.
+t.test('the first calls of each founder may need the highest level', { timeout: 180_000 }, async (t) => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const join = `skein://${makeFoundingToken()}@${addresses.join(',')}`
+  const results = await Promise.all(
+    addresses.map(async (listen) => {
+      const peer = await startPeer(t, { join, expect: 3, listen, dir: freshDir(t) })
+      const [count, service, fence] = await Promise.all([
+        peer.kv.increment('starts'),
+        peer.services.ensure({ name: 'web', mode: { replicas: 0 }, task: { command: ['true'] } }),
+        peer.locks.acquire('schema').then((lock) => lock.release().then(() => lock.fence)),
+        peer.kv.put(peer.id, 'up', { ephemeral: true }),
+      ])
+      return { count, id: service.id, fence }
+    }),
+  )
+  t.strictSame(results.map(({ count }) => count).sort(), [1, 2, 3])
+  t.equal(new Set(results.map(({ id }) => id)).size, 1, 'one service')
+  t.equal(new Set(results.map(({ fence }) => fence)).size, 3, 'each founder held the lock')
+})
