@@ -129,7 +129,7 @@ t.test('every malformed spec is refused naming the key path, what was got and th
     [task({ options: { run: () => 1 } }), 'task.options.run', /plain data, got a function/],
     [task({ options: Number.NaN }), 'task.options', /finite number/],
     [task({ options: JSON.parse('{"__proto__": 1}') }), 'task.options.__proto__', /not allowed/],
-    [{ ...minimal, mode: 'global' }, 'mode', /keys replicas, got "global"/],
+    [{ ...minimal, mode: 'everywhere' }, 'mode', /"global", \{ replicas \} or \{ job \}, got "everywhere"/],
     [{ ...minimal, mode: {} }, 'mode.replicas', /is missing/],
     [{ ...minimal, mode: { replicas: replicasMax + 1 } }, 'mode.replicas', /to 100000/],
     [{ ...minimal, mode: { replicas: '3' } }, 'mode.replicas', /got "3"/],
