@@ -52,7 +52,8 @@ export async function bundle(root) {
   for (const name of readdirSync(members)) if (name.endsWith('.cache')) rmSync(join(members, name))
   // Code that is loaded from V8's code cache cannot use `import()`.
   const supported = { 'dynamic-import': false }
-  const app = { format: 'iife', packages: 'bundle', external: ['classic-level'], minify: true, supported }
+  const logOverride = { 'empty-import-meta': 'silent' } // only the dashboard needs it, and these programs serve none
+  const app = { format: 'iife', packages: 'bundle', external: ['classic-level'], minify: true, supported, logOverride }
   for (const [name, file] of Object.entries({ member: 'member.bundle', 'idle-peers': 'idle-peers.bundle', start: 'start' }))
     await build({ ...common(root), ...app, entryPoints: [`bench/overlay/${name}.ts`], outfile: join(members, `${file}.cjs`) })
   const types = join(out, 'types')
