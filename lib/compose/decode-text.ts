@@ -13,6 +13,8 @@ export const encodingRemedy = 'save the file as UTF-8, in the editor or with `ic
 const utf32 = { le: [0xff, 0xfe, 0, 0], be: [0, 0, 0xfe, 0xff] } as const
 const utf16 = { le: [0xff, 0xfe], be: [0xfe, 0xff] } as const
 const newline = 0x0a
+/** A lone surrogate stands for invalid bytes while decoding, because a valid file may hold U+FFFD itself. */
+const invalid = '\uD800'
 
 /** Decodes UTF-8, or UTF-16 or UTF-32 if a byte-order mark indicates it. UTF-16 without a mark is recognised by its NUL bytes. */
 export function decodeText(bytes: Uint8Array): DecodedText {
@@ -42,8 +44,9 @@ function orderWithoutMark(bytes: Uint8Array): 'le' | 'be' | undefined {
 }
 
 function decodeUtf16(bytes: Uint8Array, order: 'le' | 'be'): DecodedText {
-  const text = new TextDecoder(`utf-16${order}`).decode(bytes)
-  return { text, damaged: linesWithReplacement(text) }
+  const units = Buffer.from(bytes.subarray(0, bytes.length - (bytes.length % 2)))
+  if (order === 'be') units.swap16()
+  return withDamage(units.toString('utf16le') + (units.length < bytes.length ? invalid : ''))
 }
 
 function decodeUtf32(bytes: Uint8Array, order: 'le' | 'be'): DecodedText {
@@ -52,10 +55,9 @@ function decodeUtf32(bytes: Uint8Array, order: 'le' | 'be'): DecodedText {
   for (let at = 0; at < bytes.length; at += 4) {
     const point = at + 4 <= bytes.length ? view.getUint32(at, order === 'le') : -1
     const isCharacter = point >= 0 && point <= 0x10ffff && (point < 0xd800 || point > 0xdfff)
-    characters.push(isCharacter ? String.fromCodePoint(point) : '\uFFFD')
+    characters.push(isCharacter ? String.fromCodePoint(point) : invalid)
   }
-  const text = characters.join('')
-  return { text, damaged: linesWithReplacement(text) }
+  return withDamage(characters.join(''))
 }
 
 /** A UTF-8 file may hold U+FFFD itself, so the bytes decide. */
@@ -76,7 +78,7 @@ function damagedLines(bytes: Uint8Array): ReadonlySet<number> {
   return lines
 }
 
-function linesWithReplacement(text: string): ReadonlySet<number> {
-  if (!text.includes('\uFFFD')) return new Set()
-  return new Set(text.split('\n').flatMap((line, index) => (line.includes('\uFFFD') ? [index + 1] : [])))
+function withDamage(text: string): DecodedText {
+  const damaged = text.split('\n').flatMap((line, index) => (/\p{Surrogate}/u.test(line) ? [index + 1] : []))
+  return { text: text.replace(/\p{Surrogate}/gu, '\uFFFD'), damaged: new Set(damaged) }
 }

@@ -29,6 +29,7 @@ for (const [name, encode] of Object.entries(encodings)) {
         const read = decodeText(encode(each))
         return read.text === each && read.damaged.size === 0
       }),
+      { examples: [['A=\uFFFD']] },
     )
     t.end()
   })
