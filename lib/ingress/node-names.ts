@@ -24,8 +24,7 @@ export class NodeNames implements TaskNames {
   readonly #world: NamesWorld
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
-  /** Calls under way. The proxy may still be removing the rules of the last container. */
-  #pending = 0
+  #hasRunContainers = false
 
   constructor(world: NamesWorld) {
     this.#world = world
@@ -41,20 +40,20 @@ export class NodeNames implements TaskNames {
     })
   }
 
+  /** A node that has run containers keeps its proxy. Otherwise each job and each new service would wait for a process to start. */
   get needsProxy(): boolean {
-    return this.#pending + this.#containers.size + this.#addresses.all().length > 0
+    return this.#hasRunContainers || this.#addresses.all().length > 0
   }
 
   async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
     if (container !== undefined) this.#containers.set(task, container)
     else if (!this.#containers.delete(task)) return
     const { call, atMost } = this.#world
-    this.#pending++
+    this.#hasRunContainers = true
     const failure = await atMost(
       answerMs,
       call('setContainer', task, container).then(() => null, messageOf),
     )
-    this.#pending--
     if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not answer')
   }
 
