@@ -99,7 +99,7 @@ t.test('an automatic joint configuration is left by one proposal, not by one for
   t.same(leader.conf, conf([1, 2, 3], [4, 5]))
   const changes = leader.applied.filter(({ type }) => type === 'EntryConfChangeV2')
   t.same(
-    changes.map(({ index, data }) => [index, data.toString()]),
+    changes.map(({ index, data }) => [index, Buffer.from(data).toString()]),
     [
       [2, 'l4 l5'],
       [6, ''],
