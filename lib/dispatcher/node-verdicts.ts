@@ -170,7 +170,13 @@ function sinceBegun(signs: Signs, settings: HeartbeatSettings): Signs {
   const { session, heardMs, silentFromMs, member } = signs
   const isGone = member?.state === 'left' || member?.state === 'failed'
   if (session !== 'expected' || !isGone || member.sinceMs >= heardMs) return signs
-  return { ...signs, member: { ...member, sinceMs: silentFromMs + graceMs(settings) } }
+  // The proof of a leader's death races with the election that the death causes. The order of the two must not matter.
+  const isFreshProof =
+    member.state === 'failed' &&
+    member.isRefused &&
+    member.heardMs <= member.sinceMs &&
+    heardMs - member.sinceMs < settings.heartbeatMs / 2
+  return { ...signs, member: { ...member, sinceMs: isFreshProof ? heardMs : silentFromMs + graceMs(settings) } }
 }
 
 function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, listenUntilMs: number): Finding {

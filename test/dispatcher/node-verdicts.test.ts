@@ -290,6 +290,14 @@ t.test('a failure report from before the term counts once the node has had time 
   }
 })
 
+t.test('a death that was proved during the election counts at once, unless the node was heard since', async (t) => {
+  const member = { state: 'failed', accusers: 2, isRefused: true, sinceMs: 9_900, heardMs: 9_000 } as const
+  const given: Given = { state: 'unknown', session: 'expected', heardMs: 10_000, member }
+  t.equal(one(10_020, given), 'down')
+  t.equal(one(10_020, { ...given, member: { ...member, heardMs: 9_950 } }), 'unknown')
+  t.equal(one(10_020, { ...given, member: { ...member, isRefused: false } }), 'unknown')
+})
+
 t.test(
   'for any evidence: verdicts are stable, no node is down within its grace period, and the wake time is right',
   async (t) => {
