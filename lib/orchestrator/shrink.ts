@@ -47,7 +47,7 @@ function inOrderOfKeeping(places: readonly Place[], nowMs: number): readonly Pla
   const rounds: Place[][] = []
   const homeless: Place[] = []
   const failing: Place[] = []
-  for (const place of [...places.filter(runs), ...places.filter((each) => !runs(each))]) {
+  for (const place of places.filter(runs).concat(places.filter((each) => !runs(each)))) {
     const node = onNode(place)
     if (isFailing(place, nowMs)) failing.push(place)
     else if (node === undefined) homeless.push(place)
@@ -59,7 +59,7 @@ function inOrderOfKeeping(places: readonly Place[], nowMs: number): readonly Pla
       rounds[nth] = round
     }
   }
-  return [...rounds.flat(), ...homeless, ...failing]
+  return rounds.flat().concat(homeless, failing)
 }
 
 function onNode({ occupancy }: Place): string | undefined {
