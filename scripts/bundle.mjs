@@ -41,6 +41,7 @@ export async function bundle(root) {
   rmSync(out, { recursive: true, force: true })
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
   await build({ ...common(root), ...published, plugins: [withoutComments, requiring, withValibot] })
+  dropBareImports(out)
   copyFileSync(join(root, 'node_modules', 'valibot', 'LICENSE.md'), join(out, 'valibot.LICENSE.md'))
   for (const [name, exported] of Object.entries(required))
     writeFileSync(
@@ -71,6 +72,17 @@ export async function bundle(root) {
     copyFileSync(file, target)
     for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
       copyTypes(join(dirname(file), `${path}.d.ts`))
+  }
+}
+
+/**
+ * esbuild imports every reachable chunk for its side effects. skein's modules have none, and each import slows down a start.
+ * The lines stay, empty, so that source maps still fit.
+ */
+function dropBareImports(out) {
+  for (const name of readdirSync(out).filter((each) => each.endsWith('.js'))) {
+    const file = join(out, name)
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/^import "\.\/chunk-\w+\.js";$/gm, ''))
   }
 }
 
