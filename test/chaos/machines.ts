@@ -121,14 +121,16 @@ export class Machines {
     this.#janitor.stdin.write(`pid ${child.pid}\n`)
     child.stdin.on('error', () => undefined) // it was killed while a clock jump was on its way
     const last: string[] = []
+    const closed = new Promise((resolve) => child.once('close', resolve))
     createInterface({ input: child.stderr }).on('line', (line) => {
       last.push(line)
-      if (last.length > 30) last.shift()
+      if (last.length > 100) last.shift()
     })
-    child.once('exit', (code, signal) => {
+    child.once('exit', async (code, signal) => {
       if (machine.process !== child) return
       machine.process = undefined
       machine.state = 'off'
+      await closed // the last lines can arrive after the exit
       // A full disk is the only fault that makes a peer exit. Keep restarting the peer, as a service manager would.
       if (last.some((line) => /No space left|ENOSPC/.test(line))) setTimeout(() => void this.start(machine), fullRestartMs)
       else if (!this.#closing) this.crashes.push(`${name} ended by itself (${signal ?? `code ${code}`}):\n${last.join('\n')}`)

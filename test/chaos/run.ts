@@ -179,7 +179,10 @@ class Run {
     const ending = new AbortController()
     const working = this.#clients.map((client) => client.work(ending.signal))
     const peace = AbortSignal.timeout(troubleMs)
-    await Promise.all(kinds.map((name) => this.#repeat(name, peace)))
+    await Promise.all(kinds.map((name) => this.#repeat(name, peace))).catch((error: unknown) => {
+      ending.abort() // the clients would keep the process alive
+      throw error
+    })
     this.#say('peace')
     await this.#heal()
     const recovered = await this.#served()

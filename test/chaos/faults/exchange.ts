@@ -17,23 +17,23 @@ export const exchange = defineFault<{ readonly who: Who }>({
     say(`${victim.name} is gone for good`)
     victim.isAway = true
     await machines.kill(victim)
-    const { cluster, joinString } = around(victim)
     // If a response was lost, the node may already be removed, and the retry does not find it.
     const endMs = performance.now() + patienceMs
     for (;;) {
       try {
-        await cluster.nodes.remove(victim.name, { force: true, deadlineMs: 5_000 })
+        await around(victim).cluster.nodes.remove(victim.name, { force: true, deadlineMs: 5_000 })
         break
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) break
-        if (performance.now() > endMs) throw new Error(`${victim.name} could not be removed: ${messageOf(error)}`)
+        if (performance.now() > endMs)
+          throw new Error(`${victim.name} could not be removed: ${[messageOf(error), ...machines.crashes].join('\n')}`)
         await sleep(200)
       }
     }
     await machines.empty(victim)
     say(`a new ${victim.name} joins`)
     victim.isAway = false
-    void machines.start(victim, joinString)
+    void machines.start(victim, around(victim).joinString)
     return true
   },
 })
