@@ -199,7 +199,11 @@ export class Ingress implements TaskTraffic {
 
   #startProxy(): void {
     if (this.#proxy !== undefined || this.#isStopping) return
-    const proxy = startProxy(this.#world.identity, this.#peerCalls())
+    const proxy: StartedProxy = startProxy(
+      this.#world.identity,
+      this.#peerCalls(() => proxy === this.#proxy),
+    )
+    this.#metrics = {}
     this.#proxy = proxy
     this.#started.add(proxy)
     void proxy.ended.then((why) => this.#proxyEnded(proxy, why))
@@ -210,13 +214,13 @@ export class Ingress implements TaskTraffic {
     this.names.resend()
   }
 
-  #peerCalls(): PeerCalls {
+  #peerCalls(isCurrent: () => boolean): PeerCalls {
     return {
       fetchTicket: (node, address) => this.#tickets.fetch(node, address),
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.clients.pool.leave(task),
       report: (metrics) => {
-        this.#metrics = metrics
+        if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
       },
     }
   }
