@@ -7,6 +7,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import ts from 'typescript'
+import { fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 
 /** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
@@ -40,7 +41,7 @@ export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
-  await build({ ...common(root), ...published, plugins: [withoutComments, requiring, withValibot] })
+  await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, withValibot] })
   dropBareImports(out)
   copyFileSync(join(root, 'node_modules', 'valibot', 'LICENSE.md'), join(out, 'valibot.LICENSE.md'))
   for (const [name, exported] of Object.entries(required))

@@ -1,0 +1,36 @@
+// An esbuild plugin that keeps the published package in few files.
+// esbuild makes one chunk for each set of entries that share a module. With every `import()` as an entry, a peer would load a
+// hundred files, and Node takes about a millisecond for each.
+import { relative, resolve } from 'node:path'
+
+/** The starts that must be quick, and raft's core, which must load in a browser. Only these decide how shared code is cut. */
+const deciding = [
+  'lib/cli/run.ts',
+  'lib/cli/system.ts',
+  'lib/peer/peer.ts',
+  'lib/peer/manager-part.ts',
+  'lib/peer/client/client.ts',
+  'lib/ingress/proxy/node-proxy.ts',
+  'lib/raft/index.ts',
+  'lib/raft/core/index.ts',
+]
+/** Programs export nothing, so they are bundled as they are. */
+const programs = ['lib/cli/main.ts', 'lib/ingress/skein-proxy.ts', 'lib/cli/demo/peer-process.ts', 'lib/cli/demo/janitor.ts']
+
+/** Every other entry is made to reach all deciding modules, so it splits none of their chunks. `dropBareImports` undoes that. */
+export const fewChunks = {
+  name: 'few chunks',
+  setup({ onResolve, onLoad, initialOptions }) {
+    const root = initialOptions.absWorkingDir
+    initialOptions.logOverride = { ...initialOptions.logOverride, 'ignored-bare-import': 'silent' }
+    onResolve({ filter: /^(\.|lib\/)/ }, ({ kind, path, resolveDir }) => {
+      if (kind !== 'entry-point' && kind !== 'dynamic-import') return undefined
+      const file = relative(root, resolve(resolveDir, path)).replaceAll('\\', '/').replace(/\.js$/, '.ts')
+      return deciding.includes(file) || programs.includes(file) ? undefined : { path: file, namespace: 'entry' }
+    })
+    onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => ({
+      contents: [`export * from './${path}'`, ...deciding.map((each) => `import './${each}'`)].join('\n'),
+      resolveDir: root,
+    }))
+  },
+}
