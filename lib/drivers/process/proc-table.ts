@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, readFile as readFileThen } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { isError } from '../../base/errors.js'
 
 /**
@@ -127,22 +126,21 @@ const readMaxMs = 1_000
 const reading = new Map<number, Promise<string>>()
 
 /** Returns '' if the process has ended, belongs to another user, or cannot be read within `readMaxMs`. */
-async function readEnvironment(pid: number): Promise<string> {
-  let text = reading.get(pid)
-  if (text === undefined) {
-    text = readFile(`/proc/${pid}/environ`, 'latin1').then(
-      (read) => `\0${read}\0`,
-      () => '',
-    )
-    reading.set(pid, text)
-    void text.then(() => reading.delete(pid))
-  }
-  const over = new AbortController()
-  try {
-    return await Promise.race([text, sleep(readMaxMs, '', { ref: false, signal: over.signal }).catch(() => '')])
-  } finally {
-    over.abort()
-  }
+function readEnvironment(pid: number): Promise<string> {
+  // Every start reads all processes of the machine. Callbacks cost a third of what file handles and abortable timers do.
+  const text =
+    reading.get(pid) ??
+    new Promise<string>((resolve) => {
+      readFileThen(`/proc/${pid}/environ`, 'latin1', (error, read) => {
+        reading.delete(pid)
+        resolve(error === null ? `\0${read}\0` : '')
+      })
+    })
+  reading.set(pid, text)
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, readMaxMs, '').unref()
+    void text.then(resolve).then(() => clearTimeout(timer))
+  })
 }
 
 /** `pid (name) state parent group …`: the name may hold anything, so read from its last bracket. Field numbers: proc(5). */
