@@ -28,3 +28,16 @@ t.test('a manager left alone by the others restarts without an election timeout'
   const again = await startPeer(t, { dir, timing: slowElections })
   t.equal(again.leading, true)
 })
+
+t.test("an app that changes the bytes it has read does not change its manager's tables", async (t) => {
+  const { kv, configs } = await startPeer(t, {})
+  const changes = kv.watch('', { since: (await kv.read('k')).version })
+  await kv.put('k', 'value')
+  await configs.create({ name: 'c', data: 'data' })
+  for (const found of [await kv.get('k'), await kv.read('k')]) found?.value?.fill(0)
+  for await (const { value } of kv.list('')) value.fill(0)
+  for await (const change of changes) if ('value' in change && change.value?.fill(0)) break
+  ;(await configs.get('c')).data.fill(0)
+  t.equal(Buffer.from((await kv.get('k'))?.value ?? []).toString(), 'value')
+  t.equal(Buffer.from((await configs.get('c')).data).toString(), 'data')
+})

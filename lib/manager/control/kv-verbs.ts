@@ -5,7 +5,7 @@ import type { Verb } from '../../api/control.js'
 import type { WireWrite } from '../../api/state-verbs.js'
 import type { Op } from '../../model/command.js'
 import type { Store } from '../../store/store.js'
-import { pageOf, presentKey } from './present.js'
+import { ownCopy, pageOf, presentKey } from './present.js'
 import type { Handlers, Writer } from './writer.js'
 
 export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb, `kv.${string}`>> {
@@ -17,7 +17,7 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
     'kv.read': async ({ key }) => {
       const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key) ?? {}
       return {
-        value,
+        value: value && ownCopy(value),
         version: store.view().version,
         keyVersion,
         ...(expiresAtMs !== undefined && { expiresAt: new Date(expiresAtMs) }),

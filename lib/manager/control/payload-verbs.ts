@@ -14,6 +14,7 @@ import { resolveConfig, resolveSecret } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import { idFrom } from './object-id.js'
+import { ownCopy } from './present.js'
 import type { Handlers, Writer } from './writer.js'
 
 export interface PayloadVerbsWorld extends Writer {
@@ -96,5 +97,5 @@ function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAt
 }
 
 function presentWhole(config: ConfigRecord): ConfigWithData {
-  return { ...presentConfig(config), data: config.data }
+  return { ...presentConfig(config), data: ownCopy(config.data) }
 }

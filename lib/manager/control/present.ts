@@ -142,7 +142,7 @@ export function presentNetwork(
 }
 
 export function presentKey({ key, value, version }: KeyValue): { key: string; value: Uint8Array; version: number } {
-  return { key, value, version }
+  return { key, value: ownCopy(value), version }
 }
 
 /** The order of `service ps`: by service name, then slot, then newest attempt first. */
@@ -154,7 +154,12 @@ export function bySlotNewestFirst(a: Task, b: Task): number {
 /** Presents a key for a watch event. @param atMs the time of the change, because keys store no dates */
 export function presentKeyChange({ key, version, value }: KeyValue, atMs: number): KeyObject {
   const at = new Date(atMs)
-  return { id: key, version, createdAt: at, updatedAt: at, value }
+  return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value) }
+}
+
+/** A caller in this process gets the answer itself. Changing the stored bytes would make this manager's tables differ. */
+export function ownCopy(value: Uint8Array): Uint8Array {
+  return new Uint8Array(value)
 }
 
 const pageBytes = 1024 * 1024
