@@ -3,11 +3,11 @@
  * the row count. The stream is cut into chunks of at most `snapshotChunkBytes`, regardless of frame boundaries.
  */
 
-import { concatBytes } from '../base/bytes.js'
 import { SkeinError } from '../base/errors.js'
 import { decode, encode } from '../wire/codec.js'
 import { anything, array, natural, read, string } from '../wire/decode.js'
 import { brokenInvariantsInTurns } from './invariants.js'
+import { plainRowBytesMax, readPlainRow, writePlainRow } from './plain-rows.js'
 import { packRow, unpackRow } from './row-codec.js'
 import type { Row } from './rows.js'
 import { Tables } from './tables.js'
@@ -21,37 +21,60 @@ const lengthBytes = 4
 
 /** A snapshot of the tables at the time of the call. Rows are immutable, so chunks can be encoded lazily. */
 export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
-  return cut(frames(tables.rows(), tables.version))
+  return chunksOf(tables.rows(), tables.version)
 }
 
-function* frames(rows: Iterable<Row>, version: number): Generator<Uint8Array> {
+function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array> {
+  const writer = new FrameWriter()
   let count = 0
-  yield encode([format, formatVersion, version])
+  writer.add(encode([format, formatVersion, version]))
   for (const row of rows) {
-    yield encode(packRow(row))
+    writer.addRow(row)
     count++
+    while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
-  yield encode(['end', count])
+  writer.add(encode(['end', count]))
+  while (writer.sizeBytes > 0) yield writer.takeChunk()
 }
 
-function* cut(frames: Iterable<Uint8Array>): Generator<Uint8Array> {
-  let parts: Uint8Array[] = []
-  let sizeBytes = 0
-  for (const frame of frames) {
-    const length = Buffer.alloc(lengthBytes)
-    length.writeUInt32BE(frame.length)
-    parts.push(length, frame)
-    sizeBytes += lengthBytes + frame.length
-    if (sizeBytes < snapshotChunkBytes) continue
-    let whole = concatBytes(parts)
-    while (whole.length >= snapshotChunkBytes) {
-      yield whole.subarray(0, snapshotChunkBytes)
-      whole = whole.subarray(snapshotChunkBytes)
-    }
-    parts = [whole]
-    sizeBytes = whole.length
+class FrameWriter {
+  #bytes = Buffer.allocUnsafe(0)
+  sizeBytes = 0
+
+  add(frame: Uint8Array): void {
+    const start = this.#makeRoom(frame.length)
+    this.#bytes.set(frame, start)
+    this.#close(start, start + frame.length)
   }
-  if (sizeBytes > 0) yield concatBytes(parts)
+
+  addRow(row: Row): void {
+    const start = this.#makeRoom(plainRowBytesMax)
+    const end = writePlainRow(this.#bytes, start, row)
+    if (end === undefined) this.add(encode(packRow(row)))
+    else this.#close(start, end)
+  }
+
+  takeChunk(): Uint8Array {
+    const chunk = this.#bytes.subarray(0, Math.min(this.sizeBytes, snapshotChunkBytes))
+    this.#bytes = this.#bytes.subarray(chunk.length)
+    this.sizeBytes -= chunk.length
+    return chunk
+  }
+
+  /** Returns the offset at which the next frame's contents begin. */
+  #makeRoom(frameBytes: number): number {
+    const start = this.sizeBytes + lengthBytes
+    if (start + frameBytes <= this.#bytes.length) return start
+    const larger = Buffer.allocUnsafe(start + frameBytes + snapshotChunkBytes)
+    this.#bytes.copy(larger, 0, 0, this.sizeBytes)
+    this.#bytes = larger
+    return start
+  }
+
+  #close(start: number, end: number): void {
+    this.#bytes.writeUInt32BE(end - start, start - lengthBytes)
+    this.sizeBytes = end
+  }
 }
 
 /**
@@ -60,35 +83,28 @@ function* cut(frames: Iterable<Uint8Array>): Generator<Uint8Array> {
  */
 export async function tablesFromChunks(chunks: AsyncIterable<Uint8Array>): Promise<Tables> {
   const reader = new SnapshotReader()
-  const splitter = new FrameSplitter()
+  let pending: Uint8Array = new Uint8Array()
   for await (const chunk of chunks) {
-    for (const frame of splitter.push(chunk)) reader.take(decode(frame, frameBytesMax))
+    // This also copies the chunk, whose buffer the caller may reuse.
+    const bytes = Buffer.concat([pending, chunk])
+    pending = bytes.subarray(takeFrames(bytes, reader))
   }
-  if (splitter.pendingBytes > 0) throw refusal('it ends in the middle of a row')
+  if (pending.length > 0) throw refusal('it ends in the middle of a row')
   return await reader.finish()
 }
 
-class FrameSplitter {
-  #pending: Uint8Array = new Uint8Array()
-
-  get pendingBytes(): number {
-    return this.#pending.length
+/** Returns the offset behind the last complete frame. */
+function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
+  let at = 0
+  while (at + lengthBytes <= bytes.length) {
+    const length = bytes.readUInt32BE(at)
+    if (length > frameBytesMax) throw refusal(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
+    const start = at + lengthBytes
+    if (start + length > bytes.length) break
+    at = start + length
+    reader.take(bytes, start, at)
   }
-
-  *push(chunk: Uint8Array): Generator<Uint8Array> {
-    const bytes = this.#pending.length === 0 ? chunk : concatBytes([this.#pending, chunk])
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    let at = 0
-    while (at + lengthBytes <= bytes.length) {
-      const length = view.getUint32(at)
-      if (length > frameBytesMax) throw refusal(`a row of ${length} bytes, at most ${frameBytesMax} are accepted`)
-      if (at + lengthBytes + length > bytes.length) break
-      yield bytes.subarray(at + lengthBytes, at + lengthBytes + length)
-      at += lengthBytes + length
-    }
-    // Copy the remainder, because the caller may reuse the chunk's buffer.
-    this.#pending = Uint8Array.from(bytes.subarray(at))
-  }
+  return at
 }
 
 class SnapshotReader {
@@ -96,11 +112,17 @@ class SnapshotReader {
   #state: 'header' | 'rows' | 'done' = 'header'
   #rows = 0
 
-  take(frame: unknown): void {
+  take(bytes: Buffer, start: number, end: number): void {
+    const row = this.#state === 'rows' ? readPlainRow(bytes, start, end) : undefined
+    if (row === undefined) this.#takeDecoded(decode(bytes.subarray(start, end), frameBytesMax))
+    else this.#takeRow(row)
+  }
+
+  #takeDecoded(frame: unknown): void {
     if (this.#state === 'done') throw refusal('it goes on after its end')
     if (this.#state === 'header') this.#takeHeader(frame)
     else if (Array.isArray(frame) && frame[0] === 'end') this.#takeFooter(frame)
-    else this.#takeRow(frame)
+    else this.#takeRow(unpackRow(frame, `snapshot[${this.#rows}]`))
   }
 
   async finish(): Promise<Tables> {
@@ -118,8 +140,8 @@ class SnapshotReader {
     this.#state = 'rows'
   }
 
-  #takeRow(frame: unknown): void {
-    this.#tables.write(unpackRow(frame, `snapshot[${this.#rows}]`))
+  #takeRow(row: Row): void {
+    this.#tables.write(row)
     this.#rows++
   }
 

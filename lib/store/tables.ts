@@ -46,7 +46,8 @@ export class Tables implements View {
   readonly #secrets = new NamedTable<Secret>(({ name }) => name)
   readonly #configs = new NamedTable<Config>(({ name }) => name)
   readonly #networks = new NamedTable<Network>(({ name }) => name)
-  readonly #requests = new Map<number, AnsweredRequest>()
+  /** A ring: see `Counters.requests`. */
+  readonly #requests: (AnsweredRequest | undefined)[] = []
   readonly #outcomeByRequest = new Map<string, Outcome>()
 
   constructor() {
@@ -224,7 +225,7 @@ export class Tables implements View {
       case 'event':
         return { kind, key: text, record: this.events.get(text) }
       case 'request':
-        return { kind, key: key as number, record: this.#requests.get(key as number) }
+        return { kind, key: key as number, record: this.#requests[key as number] }
       case 'registry':
         return { kind, key: text, record: this.#registries.get(text) }
       case 'volume':
@@ -310,7 +311,8 @@ export class Tables implements View {
    * they are read from a copy-on-write iterator instead of a copy.
    */
   rows(): Generator<Row> {
-    return joined([...this.#rowsBeforeKeys()], this.#kv.values(), [...this.#rowsBehindKeys(), ...this.leases.rows()])
+    const [before, behind] = [[...this.#rowsBeforeKeys()], [...this.#rowsBehindRequests(), ...this.leases.rows()]]
+    return joined(before, this.#kv.values(), this.#requests.slice(0, requestsKept), behind)
   }
 
   *#rowsBeforeKeys(): Generator<Row> {
@@ -327,11 +329,7 @@ export class Tables implements View {
     for (const record of this.#tasks.all()) yield { kind: 'task', key: record.handle, record }
   }
 
-  *#rowsBehindKeys(): Generator<Row> {
-    for (let key = 0; key < requestsKept; key++) {
-      const record = this.#requests.get(key)
-      if (record !== undefined) yield { kind: 'request', key, record }
-    }
+  *#rowsBehindRequests(): Generator<Row> {
     for (const record of this.#secrets.values()) yield { kind: 'secret', key: record.id, record }
     for (const record of this.#configs.values()) yield { kind: 'config', key: record.id, record }
     for (const record of this.#networks.values()) if (record !== defaultNetwork) yield { kind: 'network', key: record.id, record }
@@ -346,7 +344,7 @@ export class Tables implements View {
 
   #writeKey(key: string, record: KeyValue | undefined): void {
     const was = this.#kv.get(key)
-    this.#keysBytes += keyBytes(record) - keyBytes(was)
+    this.#keysBytes += was && record ? record.value.length - was.value.length : keyBytes(record) - keyBytes(was)
     this.keyLifetimes.replace(was, record)
     put(this.#kv, key, record)
   }
@@ -367,16 +365,25 @@ export class Tables implements View {
   }
 
   #writeRequest(place: number, request: AnsweredRequest | undefined): void {
-    const was = this.#requests.get(place)
+    const was = this.#requests[place]
     if (was !== undefined) this.#outcomeByRequest.delete(was.id)
     if (request !== undefined) this.#outcomeByRequest.set(request.id, request.outcome)
-    put(this.#requests, place, request)
+    this.#requests[place] = request
   }
 }
 
-function* joined(before: readonly Row[], keys: Iterable<KeyValue>, behind: readonly Row[]): Generator<Row> {
+function* joined(
+  before: readonly Row[],
+  keys: Iterable<KeyValue>,
+  requests: readonly (AnsweredRequest | undefined)[],
+  behind: readonly Row[],
+): Generator<Row> {
   yield* before
   for (const record of keys) yield { kind: 'kv', key: record.key, record }
+  for (let key = 0; key < requests.length; key++) {
+    const record = requests[key]
+    if (record !== undefined) yield { kind: 'request', key, record }
+  }
   yield* behind
 }
 

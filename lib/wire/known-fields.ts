@@ -12,9 +12,8 @@ export const ignorable = '?'
  */
 export function withoutMarks(value: unknown, known: object): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array) return value
-  const entries = Object.entries(value)
-  if (!entries.some(([name]) => name.endsWith(ignorable))) return value
-  const plain = entries.flatMap(([name, field]): [string, unknown][] => {
+  if (!Object.keys(value).some((name) => name.endsWith(ignorable))) return value
+  const plain = Object.entries(value).flatMap(([name, field]): [string, unknown][] => {
     if (!name.endsWith(ignorable)) return [[name, field]]
     const its = name.slice(0, -ignorable.length)
     return Object.hasOwn(known, its) ? [[its, field]] : []
