@@ -52,7 +52,7 @@ export class RecordSealer {
   #sealed = 0
   /** LRU cache of keys by salt, most recently used last. */
   readonly #keys = new Map<string, KeyObject>()
-  #last: { readonly name: string; readonly key: KeyObject } | undefined
+  #last: { readonly salt: Uint8Array; readonly key: KeyObject } | undefined
 
   /** @param salt 16 unique bytes. Two sealers with the same salt would repeat nonces. */
   constructor(purpose: RecordPurpose, sealing: RecordSealing, salt: Uint8Array = randomBytes(saltBytes)) {
@@ -65,13 +65,16 @@ export class RecordSealer {
 
   /** @param place The record's location, as associated data. `open` needs the same value. Default: empty. */
   seal(plain: Uint8Array, place: Uint8Array = nowhere): Uint8Array {
-    const head = Buffer.allocUnsafe(headBytes)
-    head[0] = version
-    head.set(this.#salt, 1)
-    writeCounter(head, this.#sealed++)
-    const cipher = createCipheriv(algorithm, this.#key, nonceOf(head))
+    const whole = Buffer.allocUnsafe(sealedExtraBytes + plain.length)
+    whole[0] = version
+    whole.set(this.#salt, 1)
+    writeCounter(whole, this.#sealed++)
+    const cipher = createCipheriv(algorithm, this.#key, nonceOf(whole))
     if (place.length > 0) cipher.setAAD(place)
-    return Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+    whole.set(cipher.update(plain), headBytes)
+    cipher.final() // GCM holds no bytes back
+    whole.set(cipher.getAuthTag(), headBytes + plain.length)
+    return whole
   }
 
   /**
@@ -79,14 +82,14 @@ export class RecordSealer {
    * @throws {SkeinError} ERR_SKEIN_CORRUPT if the record is damaged, or the place, purpose or key is wrong
    */
   open(sealed: Uint8Array, what: string, place: Uint8Array = nowhere): Uint8Array {
-    const whole = Buffer.from(sealed.buffer, sealed.byteOffset, sealed.length)
-    if (whole.length < sealedExtraBytes || !isSealed(whole)) throw corrupt(what, 'it is cut short')
-    const key = this.#keyFor(whole.subarray(1, 1 + saltBytes))
+    if (sealed.length < sealedExtraBytes || !isSealed(sealed)) throw corrupt(what, 'it is cut short')
+    const key = this.#keyFor(sealed)
+    const tagAt = sealed.length - tagBytes
     try {
-      const decipher = createDecipheriv(algorithm, key, nonceOf(whole), { authTagLength: tagBytes })
+      const decipher = createDecipheriv(algorithm, key, nonceOf(sealed), wholeTag)
       if (place.length > 0) decipher.setAAD(place)
-      decipher.setAuthTag(whole.subarray(whole.length - tagBytes))
-      const plain = decipher.update(whole.subarray(headBytes, whole.length - tagBytes))
+      decipher.setAuthTag(sealed.subarray(tagAt))
+      const plain = decipher.update(sealed.subarray(headBytes, tagAt))
       decipher.final() // checks the tag; GCM holds no bytes back
       return plain
     } catch (cause) {
@@ -94,11 +97,12 @@ export class RecordSealer {
     }
   }
 
-  #keyFor(salt: Buffer): KeyObject {
+  #keyFor(sealed: Uint8Array): KeyObject {
+    if (this.#last !== undefined && hasSalt(sealed, this.#last.salt)) return this.#last.key
+    const salt = Buffer.from(sealed.subarray(1, 1 + saltBytes))
     const name = salt.toString('latin1')
-    if (name === this.#last?.name) return this.#last.key
     const key = this.#keys.get(name) ?? deriveKey(this.#sealing, this.#purpose, salt)
-    this.#last = { name, key }
+    this.#last = { salt, key }
     this.#keys.delete(name)
     this.#keys.set(name, key)
     const [oldest] = this.#keys.keys()
@@ -108,16 +112,23 @@ export class RecordSealer {
 }
 
 const nowhere = new Uint8Array(0)
+const wholeTag = { authTagLength: tagBytes }
+const nonce = new Uint8Array(new ArrayBuffer(nonceBytes))
 
 function writeCounter(head: Buffer, count: number): void {
   head.writeUInt32BE(Math.floor(count / 2 ** 32), 1 + saltBytes)
   head.writeUInt32BE(count % 2 ** 32, 1 + saltBytes + 4)
 }
 
-function nonceOf(head: Buffer): Uint8Array {
-  const nonce = Buffer.allocUnsafe(nonceBytes).fill(0)
-  head.copy(nonce, nonceBytes - counterBytes, 1 + saltBytes, headBytes)
+/** Valid until the next call. A cipher copies its nonce. */
+function nonceOf(sealed: Uint8Array): Uint8Array {
+  for (let at = 1; at <= counterBytes; at++) nonce[nonceBytes - at] = sealed[headBytes - at] as number
   return nonce
+}
+
+function hasSalt(sealed: Uint8Array, salt: Uint8Array): boolean {
+  for (let at = 0; at < saltBytes; at++) if (sealed[1 + at] !== salt[at]) return false
+  return true
 }
 
 function corrupt(what: string, why: string, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
