@@ -59,8 +59,8 @@ export const wal = [
   {
     name: 'segments are released before a snapshot covers them',
     file: 'wal.ts',
-    find: 'first !== undefined && first.maxIndex <= covered;',
-    replace: 'first !== undefined && first.maxIndex <= covered + 5;',
+    find: 'first.maxIndex > covered)',
+    replace: 'first.maxIndex > covered + 5)',
   },
   {
     name: 'what a killed process left counts before it is synced',

@@ -26,6 +26,7 @@ export interface SegmentFound {
   readonly allocatedBytes: number
   readonly crc: number
   readonly maxIndex: number
+  readonly records: number
   /** Offset of the last record, or 0 if the segment has only one record. */
   readonly lastWriteAt: number
 }
@@ -219,6 +220,7 @@ function found({ path, header, fileBytes, scan, batches }: SegmentRead): Segment
     allocatedBytes: torn ? scan.tail.offset : Math.max(fileBytes, scan.tail.offset),
     crc: scan.crc,
     maxIndex,
+    records: scan.records.length,
     lastWriteAt: scan.records.length > 1 ? (scan.records.at(-1)?.offset ?? 0) : 0,
   }
 }

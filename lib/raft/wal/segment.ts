@@ -80,6 +80,7 @@ export class Segment {
   readonly seq: number
   /** Highest entry index ever written here: the segment may go once a snapshot covers it. */
   maxIndex = 0
+  records = 0
   readonly #file: WalFile
   readonly #growBytes: number
   readonly #scratch = new Scratch()
@@ -123,6 +124,7 @@ export class Segment {
     this.#allocatedBytes = Math.max(this.#allocatedBytes, allocated)
     this.#sizeBytes = end
     this.#crc = crc
+    this.records++
   }
 
   async #writeDurably(bytes: Uint8Array): Promise<void> {

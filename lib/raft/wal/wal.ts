@@ -37,6 +37,12 @@ export interface WalMetrics {
   readonly segments: number
 }
 
+/**
+ * A segment also ends after this many writes. A start reads every record of every segment, and a snapshot releases only whole
+ * segments: 64 MiB of single entries would take seconds. Starting a segment costs as much as five writes.
+ */
+const recordsMax = 1_024
+
 interface Sealed {
   readonly path: string
   readonly maxIndex: number
@@ -105,6 +111,7 @@ export class Wal {
     await options.files.syncDir(options.dir)
     const segment = new Segment(await options.files.open(last.path), { ...last, growBytes: options.growBytes })
     segment.maxIndex = last.maxIndex
+    segment.records = last.records
     const head = new WalHead()
     head.hardState = contents.hardState
     head.snapshot = contents.snapshot
@@ -155,20 +162,21 @@ export class Wal {
    * opens with term, vote and snapshot mark, so nothing but covered entries is lost.
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_STOPPED
    */
-  release(): Promise<void> {
-    return this.#exclusive(async () => {
-      const { files, dir } = this.#options
-      const covered = this.#head.snapshot?.index ?? 0
-      let removed = 0
-      for (let first = this.#sealed[0]; first !== undefined && first.maxIndex <= covered; first = this.#sealed[0]) {
-        await files.remove(first.path)
-        // Sync after each removal, because removals that reach the disk out of order would leave a gap.
-        await files.syncDir(dir)
-        this.#sealed.shift()
-        removed++
-      }
-      return removed
-    }).then(() => undefined)
+  async release(): Promise<void> {
+    // One segment at a time, so that an append waits for one removal at most.
+    for (let hasMore = true; hasMore; hasMore &&= !this.#closed) hasMore = await this.#exclusive(() => this.#releaseOldest())
+  }
+
+  async #releaseOldest(): Promise<boolean> {
+    const { files, dir } = this.#options
+    const covered = this.#head.snapshot?.index ?? 0
+    const [first] = this.#sealed
+    if (first === undefined || first.maxIndex > covered) return false
+    await files.remove(first.path)
+    // Sync after each removal, because removals that reach the disk out of order would leave a gap.
+    await files.syncDir(dir)
+    this.#sealed.shift()
+    return true
   }
 
   /** Waits for pending operations, then closes the file. Idempotent. */
@@ -180,7 +188,7 @@ export class Wal {
   }
 
   async #append(batches: readonly WalBatch[]): Promise<void> {
-    if (this.#segment.sizeBytes >= this.#options.segmentBytes) await this.#rotate()
+    if (this.#segment.sizeBytes >= this.#options.segmentBytes || this.#segment.records >= recordsMax) await this.#rotate()
     for (const batch of batches) {
       this.#head.advance(batch)
       this.#segment.maxIndex = Math.max(this.#segment.maxIndex, batch.entries?.at(-1)?.index ?? 0)

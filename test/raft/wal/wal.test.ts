@@ -344,3 +344,20 @@ t.test('what is read back and may have failed to reach the disk is written again
   t.strictSame(done, ['write', 'sync'])
   t.ok(disk.bytes(path).equals(before))
 })
+
+t.test('a snapshot frees a log of many small writes, also one that was written over several starts', async (t) => {
+  const disk = new FaultyDisk()
+  let index = 0
+  for (let start = 0; start < 5; start++) {
+    const { wal } = await open(disk)
+    for (let count = 0; count < 500; count++) await wal.append([{ entries: [entry(++index)], hardState: hard(1, 0, index) }])
+    await wal.close()
+  }
+  t.equal(segmentPaths(disk).length, 3)
+  const { wal } = await open(disk)
+  await wal.append([{ snapshot: { kind: 'taken', index: 2_400, term: 1, confState: conf }, hardState: hard(1, 0, index) }])
+  await wal.release()
+  await wal.close()
+  t.equal(segmentPaths(disk).length, 1)
+  t.same(texts((await open(disk)).contents.entries), texts(run(2_401, 2_500)))
+})
