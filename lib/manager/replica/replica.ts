@@ -54,6 +54,8 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     tickMs,
     electionTicks,
+    // A start replays the log in cold code: 10,000 entries would take as long as all the rest of it.
+    snapshotEarlyEntries: 1_000,
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
   })
   late.raft = raft

@@ -179,6 +179,13 @@ export class RawNode {
     return basicStatusOf(this.raft)
   }
 
+  /** The members that are not known to have the committed entries. Empty unless this peer leads and is not handing over. */
+  behindCommit(): readonly RaftId[] {
+    const { state, leadTransferee, tracker, log } = this.raft
+    if (state !== 'StateLeader' || leadTransferee !== NONE) return []
+    return tracker.members.filter(({ match }) => match < log.committed).map(({ id }) => id)
+  }
+
   /** Index of the last entry in the log; right after `propose`, the index the proposal got. */
   lastIndex(): number {
     return this.raft.log.lastIndex()

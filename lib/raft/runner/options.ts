@@ -28,6 +28,11 @@ export interface RaftRunnerOptions {
    * by `snapshotEveryBytes`. While a snapshot is being sent, new ones are postponed as long as memory allows.
    */
   readonly snapshotEveryEntries?: number
+  /**
+   * Fewer entries that suffice for a snapshot once the last one is 2 s old. This shortens the replay at the next start, and
+   * costs a peer under full load nothing. Default: none.
+   */
+  readonly snapshotEarlyEntries?: number
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
   readonly snapshotEveryBytes?: number
   /** Total send rate of snapshots in bytes per second, limited to leave capacity for heartbeats and writes. Default 16 MiB. */
@@ -51,7 +56,7 @@ export interface RaftRunnerOptions {
    * a lease. To disable the option, keep the peer stopped for an election timeout. Default false.
    */
   readonly leaseReads?: boolean
-  /** Bytes after which the log starts a new file. Default 64 MiB. */
+  /** Bytes after which the log starts a new file, as it does after 1,024 writes. Default 64 MiB. */
   readonly segmentBytes?: number
   /** The disk; for tests and simulations. Default: node:fs, or memory without `dir`. */
   readonly files?: WalFiles
@@ -68,6 +73,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     tickMs: 100,
     electionTicks: 10,
     snapshotEveryEntries: 10_000,
+    snapshotEarlyEntries: 1e9,
     snapshotEveryBytes: 64 * 1024 * 1024,
     snapshotBytesPerSecond: 16 * 1024 * 1024,
     trailingEntries: 2_000,
@@ -86,6 +92,7 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   whole(resolved, 'tickMs', 1, 60_000)
   whole(resolved, 'electionTicks', 3, 10_000)
   whole(resolved, 'snapshotEveryEntries', 1, 1e9)
+  whole(resolved, 'snapshotEarlyEntries', 1, 1e9)
   whole(resolved, 'snapshotEveryBytes', 1, 2 ** 40)
   whole(resolved, 'snapshotBytesPerSecond', 1, 2 ** 40)
   whole(resolved, 'trailingEntries', 0, 1e9)

@@ -43,6 +43,7 @@ import { hasSnapshot, Inbox } from './wire/inbox.js'
 import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
 import { RoundTrips } from './wire/round-trips.js'
+import { Stragglers } from './wire/stragglers.js'
 
 const debug = createDebug('skein:raft')
 /** Applying yields after this long, so that heartbeats are not late. */
@@ -65,6 +66,7 @@ export class RaftRunner implements AsyncDisposable {
   readonly #appender: Appender
   readonly #snapshotter: Snapshotter
   readonly #outbox: RaftOutbox
+  readonly #stragglers: Stragglers
   readonly #incoming: IncomingSnapshots
   readonly #outgoing: OutgoingSnapshots
   readonly #succession: SuccessionTurns
@@ -127,13 +129,16 @@ export class RaftRunner implements AsyncDisposable {
       clock,
       random,
       everyEntries: options.snapshotEveryEntries,
+      earlyEntries: options.snapshotEarlyEntries,
       everyBytes: options.snapshotEveryBytes,
       trailingEntries: options.trailingEntries,
       sendingIndex: () => this.#outgoing.oldestIndex,
       mark: (meta) => this.#appender.mark(meta),
       failed: (error) => this.#fail(error),
     })
+    this.#stragglers = new Stragglers(this.#node)
     this.#outbox = new RaftOutbox(options, {
+      isStraggler: (to) => this.#stragglers.has(to),
       wake: () => this.#wake(),
       unreachable: (to) => this.#node.reportUnreachable(to),
     })
@@ -315,6 +320,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#contacts.heard(from, nowMs)
     this.#roundTrips.arrived(from, messages, nowMs)
     this.#guard(() => this.#inbox.take(from, messages))
+    this.#stragglers.look()
     this.#wake()
   }
 
@@ -413,6 +419,7 @@ export class RaftRunner implements AsyncDisposable {
         this.#proposer.flush()
         this.#reader.ask()
         while (this.#node.hasReady()) this.#route(this.#node.ready())
+        this.#stragglers.look()
         // Send to the followers first. Their writes are on the critical path, and ours runs in parallel (thesis §10.2.1).
         this.#outbox.flush()
         this.#appender.kick()

@@ -18,6 +18,8 @@ const awaitedBytesMax = 256 * 1024 * 1024
 const smallStateBytes = 1024 * 1024
 /** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
 const shortestWait = 0.75
+/** The least time between early snapshots. Less would slow down writes, and more would lengthen the replay after a crash. */
+const earlyAfterMs = 2_000
 
 export interface SnapshotterParts {
   readonly disk: RaftDisk
@@ -27,6 +29,7 @@ export interface SnapshotterParts {
   readonly clock: Pick<Clock, 'now'>
   readonly random: Random
   readonly everyEntries: number
+  readonly earlyEntries: number
   readonly everyBytes: number
   readonly trailingEntries: number
   /** The oldest snapshot that is on its way to a peer; undefined when none is. */
@@ -42,8 +45,9 @@ export interface SnapshotterParts {
  */
 export class Snapshotter {
   readonly #parts: SnapshotterParts
-  #nextIndex: number
-  #nextBytes: number
+  #nextIndex = 0
+  #nextBytes = 0
+  #early = { index: 0, atMs: 0 }
   /** The entry count triggers no snapshot until `appliedBytes` reaches this value. */
   #worthBytes = 0
   #underWay = false
@@ -62,9 +66,7 @@ export class Snapshotter {
 
   constructor(parts: SnapshotterParts) {
     this.#parts = parts
-    const wait = drawWait(parts.random)
-    this.#nextIndex = parts.storage.snapshot().index + Math.ceil(parts.everyEntries * wait)
-    this.#nextBytes = parts.everyBytes * wait
+    this.#scheduleAfter(parts.storage.snapshot().index)
   }
 
   /** Requests an immediate snapshot. Resolves with its index once it is marked in the log. */
@@ -157,11 +159,13 @@ export class Snapshotter {
   }
 
   #isDue(): boolean {
-    const { applier, sendingIndex } = this.#parts
+    const { applier, sendingIndex, clock } = this.#parts
     if (this.#nextIndex === 0) return true // requested, or the last snapshot is unusable
     const { appliedIndex, appliedBytes } = applier
     if (sendingIndex() !== undefined) return appliedBytes >= this.#nextBytes + awaitedBytesMax
-    return appliedBytes >= this.#nextBytes || (appliedIndex >= this.#nextIndex && appliedBytes >= this.#worthBytes)
+    if (appliedBytes >= this.#nextBytes) return true
+    if (appliedBytes < this.#worthBytes) return false
+    return appliedIndex >= this.#nextIndex || (appliedIndex >= this.#early.index && clock.now() >= this.#early.atMs)
   }
 
   /** Thesis §5.1.3: the snapshot interval grows with the size of the state. */
@@ -171,10 +175,11 @@ export class Snapshotter {
   }
 
   #scheduleAfter(index: number): void {
-    const { random, everyEntries, everyBytes, applier } = this.#parts
+    const { random, everyEntries, earlyEntries, everyBytes, applier, clock } = this.#parts
     const wait = drawWait(random)
     this.#nextIndex = index + Math.ceil(everyEntries * wait)
     this.#nextBytes = applier.appliedBytes + everyBytes * wait
+    this.#early = { index: index + Math.ceil(earlyEntries * wait), atMs: clock.now() + earlyAfterMs / wait }
   }
 
   /** The last index to drop from memory after a snapshot. */

@@ -31,15 +31,26 @@ export interface OutboxHooks {
   unreachable(to: RaftId): void
   /** Schedules a flush, because held messages are due. */
   wake(): void
+  /** Whether a quorum is committing without this peer. */
+  isStraggler(to: RaftId): boolean
 }
 
 /** A new frame starts beyond this size. Links split frames over 64 KiB, which costs the receiver an extra copy. */
 const frameFullBytes = 56 * 1024
 /**
- * How long an empty append waits for other messages. It usually carries only a commit index, which the next append repeats.
- * Without the delay, each write of a single client would cost every follower two frames and two responses.
+ * How long an append that no commit needs waits for other messages. An empty append usually carries only a commit index, which
+ * the next append repeats. A straggler gets several entries in one frame and one sync. A longer hold delays a commit more when a
+ * member of the quorum stalls.
  */
 const holdMs = 3
+
+/** The messages that wait for one peer. */
+interface Waiting {
+  readonly messages: Message[]
+  /** Undefined until the messages are held. */
+  cancelHold: (() => void) | undefined
+  isDue: boolean
+}
 
 /** Gathers messages by peer, and sends what gathered as one frame per peer and flush. Snapshots have a path of their own. */
 export class RaftOutbox {
@@ -47,10 +58,7 @@ export class RaftOutbox {
   readonly #hooks: OutboxHooks
   readonly #clock: Clock
   readonly #head: Uint8Array
-  readonly #waiting = new Map<RaftId, Message[]>()
-  /** Cancels the hold timer; undefined while no message is held. */
-  #cancelHold: (() => void) | undefined
-  #holdIsOver = false
+  readonly #waiting = new Map<RaftId, Waiting>()
   framesSent = 0
   messagesSent = 0
   framesRefused = 0
@@ -64,27 +72,22 @@ export class RaftOutbox {
 
   push(message: Message): void {
     const waiting = this.#waiting.get(message.to)
-    if (waiting === undefined) this.#waiting.set(message.to, [message])
-    else waiting.push(message)
+    if (waiting === undefined) this.#waiting.set(message.to, { messages: [message], cancelHold: undefined, isDue: false })
+    else waiting.messages.push(message)
   }
 
-  /** Sends the queued messages, but holds empty appends for up to `holdMs`. */
+  /** Sends the queued messages, but holds appends that no commit needs for up to `holdMs`. */
   flush(): void {
     if (this.#waiting.size === 0) return
-    const isOver = this.#holdIsOver
-    this.#holdIsOver = false
     for (const [to, waiting] of this.#waiting) {
-      const messages = coalesce(waiting)
-      if (!isOver && messages.every(mayWait)) {
-        this.#hold(to, waiting, messages)
+      if (!waiting.isDue && waiting.messages.every(this.#hooks.isStraggler(to) ? isAppend : isEmptyAppend)) {
+        this.#hold(waiting)
         continue
       }
+      waiting.cancelHold?.()
       this.#waiting.delete(to)
-      this.#sendAll(to, messages)
+      this.#sendAll(to, coalesce(waiting.messages))
     }
-    if (this.#waiting.size > 0) return
-    this.#cancelHold?.()
-    this.#cancelHold = undefined
   }
 
   /**
@@ -92,17 +95,17 @@ export class RaftOutbox {
    * @param last Whether queued messages are sent or dropped.
    */
   close(last: 'sent' | 'dropped'): void {
-    this.#holdIsOver = true
+    for (const waiting of this.#waiting.values()) {
+      waiting.cancelHold?.()
+      waiting.isDue = true
+    }
     if (last === 'sent') this.flush()
     this.#waiting.clear()
-    this.#cancelHold?.()
   }
 
-  #hold(to: RaftId, waiting: readonly Message[], messages: readonly Message[]): void {
-    if (messages !== waiting) this.#waiting.set(to, [...messages])
-    this.#cancelHold ??= this.#clock.after(holdMs, () => {
-      this.#cancelHold = undefined
-      this.#holdIsOver = true
+  #hold(waiting: Waiting): void {
+    waiting.cancelHold ??= this.#clock.after(holdMs, () => {
+      waiting.isDue = true
       this.#hooks.wake()
     })
   }
@@ -128,7 +131,7 @@ function isAppend({ type }: Message): boolean {
 }
 
 /** No reply to a client depends on an empty append. Reads carry the commit index in their own heartbeats. */
-function mayWait(message: Message): boolean {
+function isEmptyAppend(message: Message): boolean {
   return isAppend(message) && message.entries.length === 0
 }
 

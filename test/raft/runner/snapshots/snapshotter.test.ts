@@ -15,6 +15,7 @@ const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
   machine: { snapshot: () => [] } as unknown as SnapshotterParts['machine'],
   applier: applier as Applier,
   clock: new ManualClock(),
+  earlyEntries: 1e9,
   everyBytes: 2 ** 40,
   trailingEntries: 0,
   sendingIndex: () => undefined,
@@ -22,7 +23,11 @@ const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
 })
 
 /** Applies entries one by one and says at which index each snapshot began. */
-async function snapshotsOf(entries: number, o: { readonly everyEntries: number; readonly random: Random }): Promise<number[]> {
+async function snapshotsOf(
+  entries: number,
+  { entryMs = 0, ...o }: { everyEntries: number; earlyEntries?: number; random: Random; entryMs?: number },
+): Promise<number[]> {
+  const clock = new ManualClock()
   const begun: number[] = []
   const applier = { appliedIndex: 0, appliedBytes: 0, canSnapshot: true, conf }
   const storage = new MemoryStorage()
@@ -30,6 +35,7 @@ async function snapshotsOf(entries: number, o: { readonly everyEntries: number; 
   let marked = Promise.resolve()
   const snapshotter: Snapshotter = new Snapshotter({
     ...partsOver(storage, applier, disk),
+    clock,
     mark: (meta: SnapshotMeta) => {
       begun.push(meta.index)
       marked = Promise.resolve().then(() => snapshotter.marked(meta, 'counts'))
@@ -39,12 +45,20 @@ async function snapshotsOf(entries: number, o: { readonly everyEntries: number; 
   for (let index = 1; index <= entries; index++) {
     storage.append([{ index, term: 1, type: 'EntryNormal', data: new Uint8Array(10) }])
     applier.appliedIndex = index
+    clock.advance(entryMs)
     snapshotter.startIfDue()
     await new Promise(setImmediate) // the file is written and the log refers to it
     await marked
   }
   return begun
 }
+
+t.test('a slow log is snapshotted early, and a fast log no more often than before', async (t) => {
+  const o = { everyEntries: 100, earlyEntries: 10, random: () => 1 }
+  t.same(await snapshotsOf(35, { ...o, entryMs: 1_000 }), [10, 20, 30])
+  t.same(await snapshotsOf(100, { ...o, entryMs: 50 }), [40, 80])
+  t.same(await snapshotsOf(200, { ...o, entryMs: 1 }), [100, 200])
+})
 
 t.test('peers that apply the same entries do not all take their snapshots at the same one', async (t) => {
   const everyEntries = 100
@@ -74,6 +88,7 @@ t.test(
       return 100
     }
     const snapshotter: Snapshotter = new Snapshotter({
+      earlyEntries: 1e9,
       disk: { saveSnapshot, release: async () => undefined } as unknown as RaftDisk,
       storage,
       machine: { snapshot: () => [] } as unknown as SnapshotterParts['machine'],
@@ -101,6 +116,7 @@ t.test(
 t.test('a failing snapshot does not stop the peer', async (t) => {
   const storage = new MemoryStorage()
   const snapshotter = new Snapshotter({
+    earlyEntries: 1e9,
     disk: {} as RaftDisk,
     storage,
     machine: {

@@ -1,0 +1,27 @@
+import type { RaftId, RawNode } from '../../core/index.js'
+
+/**
+ * The members that the latest commit did not wait for. The others are a quorum, so the next commit needs no straggler either,
+ * and the outbox may gather a straggler's appends. If a member of that quorum slows down, a straggler overtakes it.
+ */
+export class Stragglers {
+  readonly #node: RawNode
+  #commit = 0
+  #ids: readonly RaftId[] = []
+
+  constructor(node: RawNode) {
+    this.#node = node
+  }
+
+  /** Call after stepping messages. An acknowledgement that arrives after its commit must not clear the straggler. */
+  look(): void {
+    const { commit, raftState } = this.#node.basicStatus()
+    if (commit === this.#commit && raftState === 'StateLeader') return
+    this.#commit = commit
+    this.#ids = this.#node.behindCommit()
+  }
+
+  has(id: RaftId): boolean {
+    return this.#ids.includes(id)
+  }
+}
