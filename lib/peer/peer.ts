@@ -1,3 +1,4 @@
+import { hostname } from 'node:os'
 import { clusterOver } from '../api/cluster.js'
 import { LinkCaller } from '../api/link-caller.js'
 import type { ManagerAddress } from '../api/session.js'
@@ -14,7 +15,7 @@ import { EventSources } from './event-sources.js'
 import { applyRestartOptions } from './joining/restart-options.js'
 import { StartupWatch } from './joining/startup-watch.js'
 import { inNameOf, OwnCaller } from './local-caller.js'
-import { systemRandom, thisMachine } from './machine/system-world.js'
+import { systemRandom } from './machine/system-world.js'
 import { datagramMetrics } from './membership/datagrams.js'
 import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
@@ -54,7 +55,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 
 /** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
 export async function createPeerOver(network: PeerNetwork, options: PeerOptions): Promise<Peer> {
-  const peer = new RunningPeer(network, resolvePeerOptions(options, thisMachine().hostname, systemRandom))
+  const peer = new RunningPeer(network, resolvePeerOptions(options, hostname(), systemRandom))
   try {
     await peer.start()
   } catch (error) {

@@ -58,7 +58,7 @@ export interface RpcContext {
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
-/** Answers a `call` or `streamUp` with a promise, a `stream` with an iterable. What it throws reaches the caller by its code. */
+/** Answers a `call` or `streamUp` with a promise, a `stream` with an iterable or its promise. What it throws reaches the caller by its code. */
 export type RpcHandler = (params: unknown, context: RpcContext) => Promise<unknown> | AsyncIterable<unknown>
 
 /** Method → handler; may grow while links are up. */
@@ -114,7 +114,7 @@ class CallContext implements RpcContext {
   readonly link: RpcLink
   readonly binding: Uint8Array
   readonly deadlineMs: number | undefined
-  readonly chunks: AsyncIterable<Uint8Array>
+  readonly #inlet: Inlet | undefined
   readonly #abort: AbortController
 
   constructor(link: RpcLink, { abort, inlet }: Incoming, deadlineMs: number | undefined) {
@@ -122,8 +122,12 @@ class CallContext implements RpcContext {
     this.link = link
     this.binding = link.binding
     this.deadlineMs = deadlineMs
-    this.chunks = chunksOf(inlet)
+    this.#inlet = inlet
     this.#abort = abort
+  }
+
+  get chunks(): AsyncIterable<Uint8Array> {
+    return chunksOf(this.#inlet)
   }
 
   /** Created lazily: a signal costs more than the rest of a small call, and most handlers need none. */

@@ -22,6 +22,7 @@ export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<vo
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
     manager: () => peer.manager,
+    hasRole: peer.hasRole.promise,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),
     clock: peer.clock,

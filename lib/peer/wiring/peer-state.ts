@@ -1,6 +1,7 @@
 import type { Agent } from '../../agent/index.js'
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { Manager } from '../../manager/index.js'
@@ -34,6 +35,7 @@ export class PeerState {
   readonly identity: OwnIdentity
   readonly handlers = new Map<string, RpcHandler>()
   readonly comingIn = new ComingIn()
+  readonly hasRole = deferred()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
   stored: StoredIdentity | undefined
