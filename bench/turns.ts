@@ -62,6 +62,9 @@ export async function measureTurns(): Promise<readonly Row[]> {
       while ((await client.tasks.list()).items.length < replicas);
     })
     await during('all their tasks listed', () => client.tasks.list())
+    await during('a backup of them', async () => {
+      for await (const _ of client.backup({ passphrase: 'a passphrase for the benchmark' }));
+    })
     await during('an update that fits nowhere', async () => {
       await client.services.update('many', (spec) => ({ ...spec, placement: { constraints: ['node.labels.none == x'] } }))
       await client.tasks.why('many.1')

@@ -2,7 +2,7 @@
 import type { Op } from '../model/command.js'
 
 /** The limits of one command. Applying a full command blocks a manager for about 10 ms. */
-export const taskOpsMax = 2_000
+export const taskOpsMax = 1_000
 export const planChunkBytesMax = 256 * 1024
 
 /** Generous estimate of an encoded operation without its tasks. */

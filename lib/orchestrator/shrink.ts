@@ -3,6 +3,7 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../model/task.js'
+import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { Slot } from './slots.js'
 import type { Place } from './update.js'
 
@@ -25,29 +26,38 @@ export interface Kept {
  * @param taken The occupied slots, sorted by number.
  * @param changedAtMs When the service was last changed.
  */
-export function keptOf(taken: readonly Place[], replicas: number, changedAtMs: number, nowMs: number): Kept {
+export function* keptOf(
+  taken: readonly Place[],
+  replicas: number,
+  changedAtMs: number,
+  nowMs: number,
+): Generator<PlanStep, Kept> {
   if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
-  const ranked = inOrderOfKeeping(taken, nowMs)
+  const { ranked, placedCount } = yield* inOrderOfKeeping(taken, nowMs)
   const kept = ranked.slice(0, replicas)
-  const mayTakeOver = (place: Place): boolean => onNode(place) !== undefined && !isFailing(place, nowMs)
-  if (ranked.slice(replicas).some(mayTakeOver)) {
+  // A slot that would go could take the place of a kept slot that turns out to fail.
+  if (placedCount > replicas) {
     const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
     const undecidedUntilMs = Math.min(provenAtMs, changedAtMs + provenMs)
     if (undecidedUntilMs > nowMs) return { places: taken, undecidedUntilMs }
   }
+  yield nothing
   const stays = new Set(kept)
   return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
 }
 
-/** Runs in linear time, because a service may have 100,000 slots. */
-function inOrderOfKeeping(places: readonly Place[], nowMs: number): readonly Place[] {
+/** Runs in linear time and in steps, because a service may have 100,000 slots. The first `placedCount` have a node and do not fail. */
+function* inOrderOfKeeping(
+  places: readonly Place[],
+  nowMs: number,
+): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
   const counts = new Map<string, number>()
   /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
   const rounds: Place[][] = []
   const homeless: Place[] = []
   const failing: Place[] = []
-  for (const place of places.filter(runs).concat(places.filter((each) => !runs(each)))) {
+  const rank = (place: Place): void => {
     const node = onNode(place)
     if (isFailing(place, nowMs)) failing.push(place)
     else if (node === undefined) homeless.push(place)
@@ -59,7 +69,11 @@ function inOrderOfKeeping(places: readonly Place[], nowMs: number): readonly Pla
       rounds[nth] = round
     }
   }
-  return rounds.flat().concat(homeless, failing)
+  yield* inSteps(places, (place) => runs(place) && rank(place))
+  yield* inSteps(places, (place) => runs(place) || rank(place))
+  const placed: Place[] = []
+  yield* inSteps(rounds, (round) => placed.push(...round))
+  return { ranked: placed.concat(homeless, failing), placedCount: placed.length }
 }
 
 function onNode({ occupancy }: Place): string | undefined {

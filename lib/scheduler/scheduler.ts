@@ -85,21 +85,23 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       yield nothing
     }
   }
-  const homeless = new Set<number>()
-  for (const { service, tasks } of groups) {
-    for (const handle of tasks) {
+  // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
+  const [first, then]: [Group[], Group[]] = [[], []]
+  for (const group of groups) {
+    const [replacing, homeless]: [number[], number[]] = [[], []]
+    for (const handle of group.tasks) {
       const task = view.task(handle)
-      if (task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(service, task.slot)))
-        homeless.add(handle)
+      const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
+      if (isNew) homeless.push(handle)
+      else replacing.push(handle)
       if (++rows > rowsPerStep) {
         rows = 0
         yield nothing
       }
     }
+    if (replacing.length > 0) first.push({ ...group, tasks: replacing })
+    if (homeless.length > 0) then.push({ ...group, tasks: homeless })
   }
-  // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
-  const first = partOf(groups, (handle) => !homeless.has(handle))
-  const then = partOf(groups, (handle) => homeless.has(handle))
   /** Each service's tasks per node after the first round. The view may not show that round's assignments yet. */
   const counts = new Map<string, Int32Array>()
   const placer = new VolumePlacer(view, (group) => place(table, group, view, nowMs))
@@ -165,10 +167,6 @@ function discountIncumbents(table: NodeTable, view: View, { service, spec }: Gro
     table.ofService[row]! -= 1
     table.total[row]! -= 1
   }
-}
-
-function partOf(groups: readonly Group[], has: (handle: number) => boolean): readonly Group[] {
-  return groups.map((group) => ({ ...group, tasks: group.tasks.filter(has) })).filter(({ tasks }) => tasks.length > 0)
 }
 
 function countService(table: NodeTable, census: Census): void {

@@ -9,6 +9,8 @@ import { isTerminal, type Task } from '../model/task.js'
 /** Slot numbers. Iteration is ascending, and skips the slots that are deleted meanwhile. */
 export interface Slots extends Iterable<number> {
   readonly size: number
+  /** Much cheaper to copy. */
+  readonly unordered: ReadonlySet<number>
 }
 
 /** The unfinished tasks of one spec version of a service on one node. */
@@ -56,6 +58,10 @@ class SlotSet implements Slots {
 
   get size(): number {
     return this.#slots.size
+  }
+
+  get unordered(): ReadonlySet<number> {
+    return this.#slots
   }
 
   change(slot: number, by: 1 | -1): void {

@@ -16,8 +16,9 @@ import type { Census, Share } from './census.js'
 import { EventTable } from './event-table.js'
 import { KeyLifetimes } from './key-lifetimes.js'
 import { LeaseTables } from './lease-tables.js'
+import { joined, keyRows, requestRows, taskRows } from './many-rows.js'
 import { NamedTable } from './named-table.js'
-import { type AnsweredRequest, type Counters, type Row, type RowRef, slotKey, specKey, splitKey } from './rows.js'
+import { type AnsweredRequest, type Counters, type Row, type RowRef, specKey, splitKey } from './rows.js'
 import { SortedTable } from './sorted-table.js'
 import { type LastGenerations, TaskIndex } from './task-index.js'
 import type { KeyValue, View } from './view.js'
@@ -307,29 +308,28 @@ export class Tables implements View {
   }
 
   /**
-   * All rows as of this call, in a fixed order. Later changes do not affect the iteration. Key-value rows can be very many, so
-   * they are read from a copy-on-write iterator instead of a copy.
+   * All rows as of this call, in a fixed order. Later changes do not affect the iteration. Tasks, keys and requests can be very
+   * many, so their rows are made lazily from flat copies and from a copy-on-write iterator.
    */
   rows(): Generator<Row> {
-    const [before, behind] = [[...this.#rowsBeforeKeys()], [...this.#rowsBehindRequests(), ...this.leases.rows()]]
-    return joined(before, this.#kv.values(), this.#requests.slice(0, requestsKept), behind)
+    return joined(
+      [...this.#firstRows()],
+      taskRows(this.#tasks.capture()),
+      keyRows(this.#kv.values()),
+      requestRows(this.#requests.slice(0, requestsKept)),
+      [...this.#lastRows(), ...this.leases.rows()],
+    )
   }
 
-  *#rowsBeforeKeys(): Generator<Row> {
+  *#firstRows(): Generator<Row> {
     yield { kind: 'counters', key: '', record: this.#counters }
     if (this.#cluster !== undefined) yield { kind: 'cluster', key: '', record: this.#cluster }
     for (const record of this.#nodes.values()) yield { kind: 'node', key: record.id, record }
     for (const record of this.#services.values()) yield { kind: 'service', key: record.id, record }
     for (const key of [...this.#specs.keys()].sort()) yield { kind: 'spec', key, record: this.#specs.get(key) }
-    for (const service of this.#tasks.services()) {
-      for (const { slot, lastGeneration } of this.#tasks.slots(service)) {
-        yield { kind: 'slot', key: slotKey(service, slot), record: lastGeneration }
-      }
-    }
-    for (const record of this.#tasks.all()) yield { kind: 'task', key: record.handle, record }
   }
 
-  *#rowsBehindRequests(): Generator<Row> {
+  *#lastRows(): Generator<Row> {
     for (const record of this.#secrets.values()) yield { kind: 'secret', key: record.id, record }
     for (const record of this.#configs.values()) yield { kind: 'config', key: record.id, record }
     for (const record of this.#networks.values()) if (record !== defaultNetwork) yield { kind: 'network', key: record.id, record }
@@ -370,21 +370,6 @@ export class Tables implements View {
     if (request !== undefined) this.#outcomeByRequest.set(request.id, request.outcome)
     this.#requests[place] = request
   }
-}
-
-function* joined(
-  before: readonly Row[],
-  keys: Iterable<KeyValue>,
-  requests: readonly (AnsweredRequest | undefined)[],
-  behind: readonly Row[],
-): Generator<Row> {
-  yield* before
-  for (const record of keys) yield { kind: 'kv', key: record.key, record }
-  for (let key = 0; key < requests.length; key++) {
-    const record = requests[key]
-    if (record !== undefined) yield { kind: 'request', key, record }
-  }
-  yield* behind
 }
 
 function keyBytes(record: KeyValue | undefined): number {

@@ -119,6 +119,21 @@ export class TaskIndex {
     }
   }
 
+  /** Flat copies of all tasks, and of each service's generations by slot - 1, with 0 for none. Quick enough for one turn. */
+  capture(): { readonly tasks: readonly Task[]; readonly generations: ReadonlyMap<string, readonly number[]> } {
+    const tasks: Task[] = []
+    const generations = new Map<string, number[]>()
+    for (const service of this.#byService.keys()) {
+      const { slots } = this.#places(service)
+      for (const slot of slots) if (slot !== undefined) tasks.push(...slot.tasks)
+      generations.set(
+        service,
+        slots.map((slot) => slot?.lastGeneration ?? 0),
+      )
+    }
+    return { tasks, generations }
+  }
+
   countOfService(service: string): number {
     return this.#byService.get(service)?.tasks ?? 0
   }

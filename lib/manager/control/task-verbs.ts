@@ -21,7 +21,7 @@ type TaskVerb = Extract<keyof ControlVerbs, `tasks.${string}`>
 type TaskVerbs = { readonly [V in TaskVerb]: (params: ControlVerbs[V][0]) => Promise<ControlVerbs[V][1]> }
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
-export const pageTasks = 1_000
+export const pageTasks = 500
 
 export function taskVerbs(view: () => View, world: TaskVerbsWorld): TaskVerbs {
   const shown = (task: TaskRecord): Task => presentTask(view(), task, world)

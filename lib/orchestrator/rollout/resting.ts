@@ -22,7 +22,7 @@ export const noneResting: Resting = { count: 0, outdated: [], outdatedCount: 0, 
 export function surveyOf(course: Course): { readonly resting: Resting; readonly restless: Uint32Array } {
   const { view, service, freshness, policy, nowMs } = course
   const census = view.census(service.id)
-  const restless = [...census.unsteady]
+  const restless = [...census.unsteady.unordered]
   const resting = { count: 0, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
   const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
   const note = (sinceMs: number, count: number): void => {
@@ -32,7 +32,7 @@ export function surveyOf(course: Course): { readonly resting: Resting; readonly 
     const others: Share[] = []
     for (const share of shares.values()) {
       if (nodeIsLost(view, share) || mustLeave(view, share)) {
-        for (const slot of share.steady) restless.push(slot)
+        for (const slot of share.steady.unordered) restless.push(slot)
         others.push(share)
         continue
       }
