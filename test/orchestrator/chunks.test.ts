@@ -23,14 +23,7 @@ t.test('large operations are cut and small ones share a command, in order and no
   const flat = chunks.flat()
   t.same(
     flat.flatMap((op) => (op.op === 'tasks.create' ? [[op.slotFrom, op.slotTo]] : [])),
-    [
-      [3, 2_002],
-      [2_003, 4_002],
-      [4_003, 6_002],
-      [6_003, 8_002],
-      [8_003, 10_002],
-      [10_003, 12_002],
-    ],
+    Array.from({ length: 12 }, (_, at) => [3 + at * 1_000, 1_002 + at * 1_000]),
   )
   t.same(
     flat.flatMap((op) => (op.op === 'tasks.assign' ? op.tasks : [])),

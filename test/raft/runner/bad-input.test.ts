@@ -30,6 +30,7 @@ const wholeNumbers = {
   tickMs: [1, 60_000],
   electionTicks: [3, 10_000],
   snapshotEveryEntries: [1, 1e9],
+  snapshotEarlyEntries: [1, 1e9],
   snapshotEveryBytes: [1, 2 ** 40],
   snapshotBytesPerSecond: [1, 2 ** 40],
   trailingEntries: [0, 1e9],
