@@ -18,6 +18,8 @@ const renewEveryMsMax = 2_000
 /** Limits the rate of attempts while a stream fails as soon as it opens. */
 const followAgainMs = 100
 const callDeadlineMs = 5_000
+/** Limits the rate of attempts to report the end while they fail at once. */
+const closeAgainMs = 200
 
 export interface ClaimListener {
   granted(grant: Grant): void
@@ -38,6 +40,7 @@ export class HeldLease {
   readonly claims = new Map<string, ClaimListener>()
   readonly #world: HolderWorld
   readonly #ttlMs: number
+  readonly #stopping: AbortSignal
   readonly #ended = new AbortController()
   /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
   #renewedMs: number
@@ -47,8 +50,10 @@ export class HeldLease {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number) {
+  /** @param stopping Aborts when the process stops. */
+  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number, stopping: AbortSignal) {
     this.id = lease
+    this.#stopping = stopping
     this.#world = world
     this.#ttlMs = ttlMs
     this.#renewedMs = sentMs
@@ -102,7 +107,7 @@ export class HeldLease {
     if (this.isLive()) await this.call('claims.drop', { ticket }).catch(() => this.#lose('a release was refused'))
   }
 
-  /** Aborts all claims, then informs the leader. Never rejects: if the call fails, the lease expires. */
+  /** Aborts all claims, then informs the leader. Never rejects. */
   close(reason: unknown): Promise<void> {
     if (!this.signal.aborted) {
       this.#ended.abort(reason)
@@ -110,9 +115,7 @@ export class HeldLease {
       this.#cancelRenewals?.()
       for (const claim of this.claims.values()) claim.lost(reason)
       this.#stream?.cancel.abort()
-      const head = { requestId: makeId(this.#world.random), deadlineMs: callDeadlineMs }
-      const ignore = (): void => undefined
-      this.#closed = this.#world.caller.call('leases.close', { lease: this.id }, head).then(ignore, ignore)
+      this.#closed = this.#reportEnd()
     }
     return this.#closed ?? Promise.resolve()
   }
@@ -129,6 +132,20 @@ export class HeldLease {
     const wasRefused = isRefused?.()
     await pause(clock, deathGraceMs / 2, this.signal)
     if (isInDoubt() && ((await wasRefused) || (await isRefused?.())) && isInDoubt()) this.#lose('the managers refuse connections')
+  }
+
+  /** Repeats the call through an outage. The next leader would otherwise grant names to this lease for its full time. */
+  async #reportEnd(): Promise<void> {
+    const { caller, clock, random } = this.#world
+    const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    await retry(
+      () => caller.call('leases.close', { lease: this.id }, head),
+      async (error) => {
+        if (retryClassOf(error) === undefined) throw error
+        await pause(clock, closeAgainMs, this.#stopping)
+        this.#stopping.throwIfAborted()
+      },
+    ).catch(() => undefined) // the lease expires by itself
   }
 
   async #renew(caller: ControlCaller = this.#world.caller): Promise<void> {

@@ -1,4 +1,5 @@
 /** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
+import { setMaxListeners } from 'node:events'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import { HeldLease, trustedPart } from './held-lease.js'
@@ -26,15 +27,16 @@ export class LeasePool {
   readonly #world: HolderWorld
   readonly #entries = new Map<string, Entry>()
   readonly #open = new Set<HeldLease>()
-  #closedBy: Error | undefined
+  readonly #closed = new AbortController()
 
   constructor(world: HolderWorld) {
     this.#world = world
+    setMaxListeners(0, this.#closed.signal)
   }
 
   /** @param pin While this returns true, the lease stays open without claims. */
   get(terms: LeaseTerms, pin?: () => boolean): Promise<HeldLease> {
-    if (this.#closedBy !== undefined) return Promise.reject(this.#closedBy)
+    if (this.#closed.signal.aborted) return Promise.reject(this.#closed.signal.reason)
     const key = `${terms.ttlMs} ${terms.mayExtend}`
     const entry = this.#entries.get(key) ?? this.#add(key, terms)
     entry.isUsed = true
@@ -51,7 +53,7 @@ export class LeasePool {
   }
 
   async close(reason: Error): Promise<void> {
-    this.#closedBy = reason
+    this.#closed.abort(reason)
     await Promise.all([...this.#open].map((lease) => lease.close(reason)))
   }
 
@@ -71,7 +73,8 @@ export class LeasePool {
       const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
       try {
         const answer = await caller.call('leases.open', params, head)
-        if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new HeldLease(this.#world, answer, sentMs)
+        if (clock.now() - sentMs < trustedPart * answer.ttlMs)
+          return new HeldLease(this.#world, answer, sentMs, this.#closed.signal)
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
       }
@@ -81,7 +84,7 @@ export class LeasePool {
   }
 
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
-    if (this.#closedBy !== undefined) throw this.#closedBy
+    this.#closed.signal.throwIfAborted()
     const cancel = this.#world.clock.every(idleMs, () => {
       if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin())) void lease.close(undefined)
       entry.isUsed = false

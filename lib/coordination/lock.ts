@@ -12,6 +12,7 @@ import type { HolderWorld } from './world.js'
 
 /** `waitMs` limits the wait for other holders. The cluster gets at least this long to answer, so a free lock is not missed. */
 const answerMsMin = 2_000
+const checkManagers = 'check that a majority of managers runs'
 
 /** See `Locks.acquire`. */
 export async function acquireLock(world: HolderWorld, pool: LeasePool, name: string, o: LockOptions | undefined): Promise<Lock> {
@@ -38,7 +39,7 @@ export async function acquireLock(world: HolderWorld, pool: LeasePool, name: str
     // If the lease is lost during the wait, ask again under a new lease.
     for (;;) {
       givenUp.signal.throwIfAborted()
-      limit(answerMs, answerMs, `the cluster did not answer within ${answerMs} ms; check that a majority of managers runs`)
+      limit(answerMs, answerMs, `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
       claim = new OwnClaim(await abortable(pool.get(terms), givenUp.signal, label), makeId(random))
       await abortable(claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }), givenUp.signal, label)
       limit(
@@ -51,7 +52,7 @@ export async function acquireLock(world: HolderWorld, pool: LeasePool, name: str
     }
   } catch (error) {
     void claim?.release(error)
-    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, error)
+    throw givenUp.signal.aborted ? givenUp.signal.reason : explained(label, waitMs, answerMs, error)
   } finally {
     cancelTimer?.()
     unlisten()
@@ -63,9 +64,12 @@ function lockOf(name: string, fence: number, claim: OwnClaim): Lock {
   return { name, fence: BigInt(fence), signal: claim.signal, release, [Symbol.asyncDispose]: release }
 }
 
-function explained(label: string, waitMs: number, error: unknown): unknown {
+function explained(label: string, waitMs: number, answerMs: number, error: unknown): unknown {
   // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
   if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') return timeout(label, waitMs, error.message)
+  // Only the opening of the lease was in doubt. The lock was not asked for.
+  if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN'))
+    return timeout(label, answerMs, `${label}: the cluster did not answer; ${checkManagers}`)
   if (!(error instanceof SkeinError) || error.message.startsWith(label)) return error
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
 }

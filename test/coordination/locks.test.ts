@@ -1,4 +1,5 @@
 import t from 'tap'
+import { unknownOutcome } from '../../lib/api/control.js'
 import { SimCluster } from './sim-cluster.js'
 
 async function held(network: 'up' | 'nat' = 'up') {
@@ -58,6 +59,18 @@ t.test('a holder that a firewall rejected for only a moment gives up before the 
   t.ok(lock.signal.aborted)
 })
 
+t.test('a lock that its holder gave up during an outage is free as soon as the managers return', async (t) => {
+  const { cluster, a, lock, takeoverMs } = await held()
+  a.network = 'rejected'
+  a.breakLink()
+  void cluster.leader.keeper.stop()
+  await cluster.run(8_000)
+  t.ok(lock.signal.aborted)
+  a.network = 'up'
+  cluster.elect()
+  t.ok((await takeoverMs()) < 2_000)
+})
+
 t.test('a grant that its stream lost is sent again', async (t) => {
   const { cluster, b, lock } = await held()
   const waiting = b.app.locks.acquire('x')
@@ -80,6 +93,12 @@ t.test('a waiter that times out, aborts or stops leaves the queue', async (t) =>
   t.same((await cluster.settle(a.app.locks.list())).items[0]?.waiting, [])
   b.clock.after(100, () => void b.coordinator.stop())
   await t.rejects(cluster.settle(b.app.locks.acquire('x')), { code: 'ERR_SKEIN_STOPPED' })
+})
+
+t.test('an unanswered acquire is a timeout, because its outcome is known', async (t) => {
+  const { cluster, b } = await held()
+  Object.assign(b, { network: 'cut', silence: unknownOutcome('leases.open', 'id', undefined) })
+  await t.rejects(cluster.settle(b.app.locks.acquire('y')), { code: 'ERR_SKEIN_TIMEOUT', message: /^lock y: .*majority/ })
 })
 
 t.test('calls of one process get the lock in the order in which they were made', async (t) => {

@@ -104,6 +104,8 @@ export class SimProcess {
   readonly warnings: string[] = []
   /** `cut` drops packets, and `rejected` answers them with resets. `nat` refuses only incoming connections. */
   network: 'up' | 'cut' | 'rejected' | 'nat' = 'up'
+  /** The error of a call that gets no answer. */
+  silence: SkeinError = linkLost
   stuckWith: Leader | undefined
   wallShiftMs = 0
   readonly #cluster: SimCluster
@@ -186,7 +188,7 @@ export class SimProcess {
   #call(verb: keyof LeaseVerbs, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
-    const cancel = this.clock.after(1_000, () => result.reject(linkLost))
+    const cancel = this.clock.after(1_000, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
       const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, head)
       await Promise.allSettled([answer])
