@@ -29,6 +29,7 @@ export interface PeerOptions {
   readonly expect?: number
   /**
    * host:port to listen on; port 0 takes a free one. Default 127.0.0.1:0; a peer that comes back takes its last port if it can.
+   * With `expect`, a join string that names this machine and others supplies the default.
    * `none`: a worker that opens no port and only dials out, behind address translation or a firewall.
    */
   readonly listen?: string

@@ -46,6 +46,17 @@ export function hostsOf(others: readonly string[]): readonly string[] {
   return others.map((each) => parseHostPort(each)?.host ?? '').filter((each) => isIP(each) !== 0 && !loopback.test(each))
 }
 
+/**
+ * Where a founder without `listen` listens: at the address of this machine that the join string names. Undefined unless the
+ * string also names another machine. Founders on one machine can meet on loopback, and one of them may need the named port.
+ * @param named the join string's addresses, resolved
+ */
+export function namedAddress(named: readonly string[], interfaces: readonly InterfaceAddress[]): string | undefined {
+  const outside = named.filter((each) => hostsOf([each]).length > 0)
+  const own = outside.filter((each) => interfaces.some(({ address }) => address === parseAddress(each).host))
+  return own.length === 1 && outside.length > 1 ? own[0] : undefined
+}
+
 /** The interfaces that accept connections for `bound`. A socket bound to 0.0.0.0 receives no IPv6. */
 export function heardAt(bound: string, interfaces: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   return parseAddress(bound).host === '0.0.0.0' ? interfaces.filter(({ family }) => family === 'IPv4') : interfaces

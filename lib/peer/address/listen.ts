@@ -19,7 +19,7 @@ export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
   readonly listen: string | undefined
   readonly advertise: string | undefined
-  /** This peer's address in its previous run; undefined or '' if it had none. */
+  /** This peer's address in its previous run, or in a founder's join string; undefined or '' if it has none. */
   readonly last: string | undefined
   readonly logger: Logger
 }

@@ -180,6 +180,7 @@ export class Meeting {
 
   async #everybody(): Promise<readonly string[]> {
     const found = await this.#world.seeds.list()
+    this.#obstacles.named(found, this.#world.self.address)
     this.#obstacles.unresolved(this.#world.seeds.unknown)
     return [...new Set([...found, ...this.#addresses])].filter((address) => address !== this.#world.self.address)
   }

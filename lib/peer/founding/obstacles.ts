@@ -14,6 +14,8 @@ export class FoundingObstacles {
   readonly #expect: number
   /** Address → why the last request failed. */
   readonly #unanswered = new Map<string, string>()
+  /** This peer's address, if the join string does not name it. */
+  #unnamed: string | undefined
   #unresolved: readonly string[] = []
   readonly #otherNumbers = new Map<string, { readonly expect: number | undefined; readonly atMs: number }>()
   #outnumberedSinceMs: number | undefined
@@ -35,6 +37,11 @@ export class FoundingObstacles {
   /** Records the host names that currently do not resolve. */
   unresolved(names: readonly { readonly said: string; readonly why: string }[]): void {
     this.#unresolved = names.map(({ said, why }) => `${said}: ${why}`)
+  }
+
+  /** Records the join string's resolved addresses, and where this peer listens. */
+  named(addresses: readonly string[], own: string): void {
+    this.#unnamed = addresses.includes(own) ? undefined : own
   }
 
   /** Records that the peer at `address` has a different `expect`; undefined if its value is unknown. */
@@ -68,7 +75,9 @@ export class FoundingObstacles {
     const missing = [...this.#unresolved, ...silent.map(([address, why]) => (why.includes(address) ? why : `${address}: ${why}`))]
     if (missing.length === 0) return present.length < this.#expect ? `${here}; nothing was heard of the others` : here
     const more = missing.length > toldMax ? [`and ${missing.length - toldMax} more`] : []
-    return `${here}; missing: ${[...missing.slice(0, toldMax), ...more].join('; ')}`
+    const line = `${here}; missing: ${[...missing.slice(0, toldMax), ...more].join('; ')}`
+    if (this.#unnamed === undefined || present.length > 1) return line
+    return `${line}. This peer is at ${this.#unnamed}; if it should be at one of those addresses, set listen`
   }
 }
 

@@ -6,6 +6,7 @@ import { Ingress } from '../../ingress/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Identity } from '../../security/index.js'
+import { namedAddress } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
 import { systemRandom, thisMachinesAddresses, thisMachinesSourceTo } from '../machine/system-world.js'
@@ -32,7 +33,15 @@ export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<vo
     meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
   })
-  peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last: peer.stored?.address })
+  const last = (await founderAddress(peer)) ?? peer.stored?.address
+  throwIfStopping(peer.stopping.signal)
+  peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last })
+}
+
+/** Lets identical founders on several machines start with only a join string. Later starts keep the stored address. */
+async function founderAddress({ options, plan, seeds }: PeerState): Promise<string | undefined> {
+  if (options.expect === undefined || options.listen !== undefined || plan?.invitation?.token.seed === undefined) return undefined
+  return namedAddress((await seeds?.list()) ?? [], thisMachinesAddresses())
 }
 
 async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { InterfaceAddress } from '../../../lib/overlay/transport/index.js'
-import { AddressCore, findAddress, findingByRoute } from '../../../lib/peer/address/choose-address.js'
+import { AddressCore, findAddress, findingByRoute, namedAddress } from '../../../lib/peer/address/choose-address.js'
 
 const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: true }
 const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
@@ -62,4 +62,17 @@ t.test('a lost address is reported once for each outage', async (t) => {
   const said = [undefined, undefined, undefined, undefined, 'a:1', undefined, undefined].map((each) => core.look(0, each)?.type)
   t.same(said, [undefined, 'lost', undefined, undefined, undefined, undefined, 'lost'])
   t.equal(core.told, 'a:1', 'the old one is kept')
+})
+
+t.test('a founder takes its address from a join string that names its machine once, and another machine', async (t) => {
+  const machine = [lo, bridge, v4('10.0.0.1')]
+  t.equal(namedAddress([...others, told], machine), told)
+  for (const named of [
+    others,
+    [told],
+    [told, '127.0.0.1:7001'],
+    ['127.0.0.1:7001', ...others],
+    [told, '10.0.0.1:7947', ...others],
+  ])
+    t.equal(namedAddress(named, machine), undefined, named.join())
 })

@@ -55,3 +55,13 @@ t.test('one bounded line lists present and missing founders, with reasons', asyn
   for (let at = 0; at < 20; at++) obstacles.unanswered(`d:${at + 1}`, 'no answer')
   t.match(obstacles.describe([me]), /; and 13 more$/)
 })
+
+t.test('a founder that is alone, at an address that nobody dials, is told to set listen', async (t) => {
+  const obstacles = new FoundingObstacles('me', 3)
+  obstacles.unanswered('a:1', 'connection refused')
+  obstacles.named(['a:1'], 'a:5')
+  t.match(obstacles.describe([me]), /This peer is at a:5; .* set listen$/)
+  t.notMatch(obstacles.describe([me, ally]), /listen/)
+  obstacles.named(['a:1', 'a:5'], 'a:5')
+  t.notMatch(obstacles.describe([me]), /listen/)
+})
