@@ -28,6 +28,7 @@ export class LeasePool {
   readonly #entries = new Map<string, Entry>()
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
+  #lastInOrder: Promise<HeldLease> | undefined
 
   constructor(world: HolderWorld) {
     this.#world = world
@@ -42,6 +43,13 @@ export class LeasePool {
     entry.isUsed = true
     if (pin !== undefined) entry.pins.add(pin)
     return entry.opened
+  }
+
+  /** Like `get`, but resolves after the earlier calls. A caller whose lease is open cannot overtake a caller whose lease is not. */
+  getInOrder(terms: LeaseTerms): Promise<HeldLease> {
+    const lease = this.get(terms)
+    this.#lastInOrder = Promise.allSettled([this.#lastInOrder, lease]).then(() => lease)
+    return this.#lastInOrder
   }
 
   get isEmpty(): boolean {

@@ -40,7 +40,7 @@ export async function acquireLock(world: HolderWorld, pool: LeasePool, name: str
     for (;;) {
       givenUp.signal.throwIfAborted()
       limit(answerMs, answerMs, `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
-      claim = new OwnClaim(await abortable(pool.get(terms), givenUp.signal, label), makeId(random))
+      claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
       await abortable(claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }), givenUp.signal, label)
       limit(
         Math.ceil(endMs - clock.now()),

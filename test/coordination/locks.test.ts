@@ -101,11 +101,11 @@ t.test('an unanswered acquire is a timeout, because its outcome is known', async
   await t.rejects(cluster.settle(b.app.locks.acquire('y')), { code: 'ERR_SKEIN_TIMEOUT', message: /^lock y: .*majority/ })
 })
 
-t.test('calls of one process get the lock in the order in which they were made', async (t) => {
-  const { cluster, b } = await held()
+t.test('calls of one process get the lock in the order in which they were made, whatever their leases', async (t) => {
+  const { cluster, a } = await held()
   const order: number[] = []
   const calls = Array.from({ length: 30 }, async (_, at) => {
-    await using _lock = await b.app.locks.acquire('y')
+    await using _lock = await a.app.locks.acquire('y', at % 3 === 0 ? { leaseMs: 7_000 } : {})
     order.push(at)
   })
   await cluster.settle(Promise.all(calls))
