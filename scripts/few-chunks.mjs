@@ -3,7 +3,7 @@
 // hundred files, and Node takes about a millisecond for each.
 import { relative, resolve } from 'node:path'
 
-/** The starts that must be quick, and raft's core, which must load in a browser. Only these decide how shared code is cut. */
+/** The starts that must be quick, and the entries that are used without a peer. Only these decide how shared code is cut. */
 const deciding = [
   'lib/cli/run.ts',
   'lib/cli/system.ts',
@@ -11,6 +11,7 @@ const deciding = [
   'lib/peer/manager-part.ts',
   'lib/peer/client/client.ts',
   'lib/ingress/proxy/node-proxy.ts',
+  'lib/compose/index.ts',
   'lib/raft/index.ts',
   'lib/raft/core/index.ts',
 ]

@@ -22,6 +22,8 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
   if (typeof given !== 'object' || Array.isArray(given) || given instanceof AbortSignal)
     throw invalidOption('options', `${call}: expected its options as an object with ${known.join(', ')}`, undefined)
   for (const [option, value] of Object.entries(given)) {
+    if (option === 'signal' && value instanceof AbortController)
+      throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
     if (value === undefined || known.includes(option) || ignored.includes(option)) continue
     const near = nearest(option, known)
     const words = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`

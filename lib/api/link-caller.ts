@@ -73,6 +73,8 @@ export class LinkCaller implements ControlCaller {
     let link: Link | undefined
     const attempt = async (): Promise<ControlVerbs[V][1]> => {
       link = undefined
+      // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
+      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
       const { requestId, by } = head

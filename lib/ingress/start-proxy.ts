@@ -20,8 +20,8 @@ const allocatorSettings = { MALLOC_TRIM_THRESHOLD_: String(64 * 1024 * 1024) }
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
-  // The app's preloads and inspector port are not for the proxy.
-  const { NODE_OPTIONS: _, ...env } = process.env
+  // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, and it verifies no server.
+  const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: __, ...env } = process.env
   const child = spawn(process.execPath, [program, JSON.stringify(identity)], {
     env: { ...allocatorSettings, ...env },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

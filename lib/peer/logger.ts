@@ -71,3 +71,11 @@ function lineOf(o: object, msg: string): string {
   const why = 'error' in o && typeof o.error === 'string' && !msg.includes(o.error) ? `: ${o.error}` : ''
   return `${msg}${why}`.replace(/\s*\n\s*/g, ' ')
 }
+
+export const loggerWords = 'expected debug, info, warn and error functions'
+
+export function isLogger(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  const logger = value as Partial<Logger>
+  return [logger.debug, logger.info, logger.warn, logger.error].every((act) => typeof act === 'function')
+}

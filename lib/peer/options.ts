@@ -12,7 +12,7 @@ import type { Availability } from '../model/node.js'
 import { mapOf, nearest } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
 import { guarded } from './app-events.js'
-import { stderrLogger } from './logger.js'
+import { isLogger, loggerWords, stderrLogger } from './logger.js'
 
 export interface PeerOptions {
   /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */
@@ -153,7 +153,7 @@ const schema = v.strictObject({
   managers: v.optional(whole(1, 15)),
   keepTasks: v.optional(v.boolean()),
   drivers: v.optional(v.array(v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'))),
-  logger: v.optional(v.custom<Logger>(isLogger, 'expected debug, info, warn and error functions')),
+  logger: v.optional(v.custom<Logger>(isLogger, loggerWords)),
   dashboard: v.optional(v.strictObject({ listen: v.optional(address) })),
   monitoring: v.optional(v.strictObject({ listen: address })),
   signal: v.optional(v.instance(AbortSignal)),
@@ -268,12 +268,6 @@ function isDriver(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
   const { name, describe, prepare } = value as Partial<RuntimeDriver>
   return typeof name === 'string' && typeof describe === 'function' && typeof prepare === 'function'
-}
-
-function isLogger(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false
-  const logger = value as Partial<Logger>
-  return [logger.debug, logger.info, logger.warn, logger.error].every((act) => typeof act === 'function')
 }
 
 /**

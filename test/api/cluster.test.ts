@@ -24,6 +24,11 @@ t.test('an invalid deadline or request id is refused by name before the call is 
   t.match(heads, [{ deadlineMs: 3_600_000, requestId: 'x'.repeat(128) }])
 })
 
+t.test('a controller given as a signal is refused with the remedy', async (t) => {
+  const { kv } = clusterOver({ call: async () => t.fail('nothing travels') } as unknown as ControlCaller, new ManualClock())
+  await t.rejects(kv.get('k', { signal: new AbortController() as never }), { message: /^kv.get: signal: .*controller's signal/ })
+})
+
 t.test('a key with a lone surrogate is refused', async (t) => {
   const caller = { call: async () => t.fail('nothing travels') }
   const { kv } = clusterOver(caller as unknown as ControlCaller, new ManualClock())

@@ -213,3 +213,18 @@ t.test('followed logs resume on another manager, and other logs are not retried'
   at = 1
   await t.rejects(caller.stream('logs', { service: 'web', follow: false }, undefined).next(), { code: 'ERR_SKEIN_LINK_LOST' })
 })
+
+t.test('a call that is aborted while no manager is known ends, and does not spin until its deadline', async (t) => {
+  const [clock, cancel] = [new ManualClock(), new AbortController()]
+  let attempts = 0
+  const link = async (): Promise<Link> => {
+    if (++attempts > 5) throw new Error('it spins')
+    cancel.abort()
+    throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no manager is known', { address: 'none' })
+  }
+  const choice = { link, better: async () => false }
+  const caller = new LinkCaller({ clock, random: () => 0.5, choice, stopping: new AbortController().signal })
+  const call = caller.call('kv.read', { key: 'k' }, { requestId: 'r', deadlineMs: 10_000, signal: cancel.signal })
+  await t.rejects(call, { code: 'ERR_SKEIN_ABORTED' })
+  t.equal(attempts, 1)
+})

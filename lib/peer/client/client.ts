@@ -1,9 +1,11 @@
-import { refuseUnknown, sharedOptions } from '../../api/call-options.js'
+import { invalidOption, refuseUnknown, sharedOptions } from '../../api/call-options.js'
 import { clusterOver } from '../../api/cluster.js'
 import { LinkCaller } from '../../api/link-caller.js'
 import { makeId } from '../../base/ids.js'
+import type { Logger } from '../../base/logger.js'
 import { Coordinator } from '../../coordination/index.js'
-import { stderrLogger } from '../logger.js'
+import { guarded } from '../app-events.js'
+import { isLogger, loggerWords, stderrLogger } from '../logger.js'
 import { systemClock, systemRandom } from '../machine/system-world.js'
 import type { Client } from '../types.js'
 import { ClientLinks } from './client-links.js'
@@ -14,16 +16,18 @@ import { ManagerChoice } from './manager-choice.js'
  * access. The worker token allows reads and use of the key-value store. The token is exchanged for a 12-hour certificate, which
  * is renewed as needed. The link keeps the process alive until `stop()`.
  * @param url `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
- * @param o With `discover`, the client also fails over to managers that the URL does not name.
+ * @param o With `discover`, the client also fails over to managers that the URL does not name. Without `logger`, warnings go to stderr.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
  * ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
  */
 export async function connect(
   url: string,
-  o: { readonly signal?: AbortSignal; readonly discover?: boolean } = {},
+  o: { readonly signal?: AbortSignal; readonly discover?: boolean; readonly logger?: Logger } = {},
 ): Promise<Client> {
-  refuseUnknown('connect', o, ['signal', 'discover'], sharedOptions)
+  refuseUnknown('connect', o, ['signal', 'discover', 'logger'], sharedOptions)
+  if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
+  if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
   const links = new ClientLinks(url)
   const choice = new ManagerChoice(links)
   const caller = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
@@ -32,7 +36,7 @@ export async function connect(
     caller,
     clock: systemClock,
     random: systemRandom,
-    logger: stderrLogger(),
+    logger: o.logger === undefined ? stderrLogger() : guarded(o.logger),
     self: () => self,
   })
   const stop = (): Promise<void> => {
