@@ -1,6 +1,8 @@
 /** Turns the decisions about a service's slots into changes to their tasks. Pure. */
 import { isTerminal, type Task } from '../model/task.js'
+import type { View } from '../store/view.js'
 import { fencedUntilMs, type Silence } from './fencing.js'
+import { delayAfterQuarantineMs } from './node-death.js'
 import { earlier, TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import { type Course, versionFor } from './rollout/course.js'
@@ -29,7 +31,7 @@ export class SlotFiller {
   /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
   fill(place: Place): void {
     const { slot, occupancy, node } = place
-    const { nowMs } = this.#course
+    const { view, nowMs } = this.#course
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
     this.#stopOthers(place, keeps)
     const specVersion = versionFor(this.#course, slot)
@@ -43,6 +45,7 @@ export class SlotFiller {
     } else if (keeps.desired === 'ready') {
       // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
       const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
+      if (startAfterMs !== undefined && endQuarantine(view, place, keeps, this.changes, nowMs)) return
       const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
       if (this.#mayStart(predecessors, startAfterMs, keeps.createdAtMs)) this.changes.run(keeps)
     }
@@ -80,6 +83,16 @@ export class SlotFiller {
     if (atMs > nowMs) this.wakeAtMs = earlier(this.wakeAtMs, atMs)
     return atMs <= nowMs
   }
+}
+
+/** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns true if it did so. */
+export function endQuarantine(view: View, { slot, node }: Place, task: Task, changes: TaskChanges, nowMs: number): boolean {
+  const restart = view.spec(task.service, task.specVersion)?.restart
+  const delayMs = restart && delayAfterQuarantineMs(view, slot.tasks, task, restart)
+  if (delayMs === undefined || nowMs + delayMs >= (task.startAfterMs ?? 0)) return false
+  changes.shutdown(task)
+  changes.create(slot.number, 'ready', nowMs + delayMs, node, task.specVersion)
+  return true
 }
 
 /**

@@ -5,6 +5,7 @@ import { levelOf } from '../model/level.js'
 import type { Service } from '../model/service.js'
 import type { View } from '../store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
+import { isQuarantined } from './node-death.js'
 import { countsAsAttempt } from './restart.js'
 import { slotEnd } from './slot-end.js'
 import type { Slot } from './slots.js'
@@ -31,13 +32,14 @@ export function newDeploy(view: View, service: string): readonly Op[] {
 }
 
 function hasUsed(view: View, record: Service): boolean {
-  const when = view.spec(record.id, record.specVersion)?.restart.when
+  const restart = view.spec(record.id, record.specVersion)?.restart
   if (preDeployGate(view, record).state === 'failed') return true
   let slot = 0
   for (const task of view.tasksOfService(record.id)) {
+    if (restart !== undefined && isQuarantined(task, restart)) return true
     // A service may have very many tasks. Examine only slots with a task that can have used a restart attempt.
     const mayBeUsed =
-      task.observed === 'failed' || task.observed === 'rejected' || (task.observed === 'complete' && when === 'any')
+      task.observed === 'failed' || task.observed === 'rejected' || (task.observed === 'complete' && restart?.when === 'any')
     if (!mayBeUsed || task.slot === slot) continue
     slot = task.slot
     if (hasUsedAttempts(view, record, { number: slot, tasks: [...view.tasksOfSlot(record.id, slot)] })) return true

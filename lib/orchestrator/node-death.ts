@@ -3,9 +3,10 @@
  * Tasks that merely ran on failing nodes must still move at once, so a delay needs evidence against the task. Pure.
  */
 import { keptNodeMessage, type Node, stoppedNodeMessage } from '../model/node.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
 import { endedWithNode, isTerminal, settledMs, type Task } from '../model/task.js'
 import type { View } from '../store/view.js'
-import { nextDelayMs, runTimeMs } from './restart-delay.js'
+import { delayMostMs, nextDelayMs, runTimeMs } from './restart-delay.js'
 import { ViewCache } from './view-cache.js'
 
 /** The minimum delay, whatever the restart policy sets. Each node death also stops the node's other tasks. */
@@ -20,6 +21,15 @@ const suspiciousWithinMs = 15_000
  * those nodes before the rest is put at risk. A larger value prolongs the outage of a task that is wrongly suspected.
  */
 const lastNodesDelayMs = 30_000
+/** Two deaths this soon after the start are as strong as three. A larger value lets two unrelated crashes cause a quarantine. */
+const suddenWithinMs = 5_000
+/**
+ * The delay of a quarantine, which applies while too many nodes stay down. A smaller value loses the next node before an operator
+ * arrives. A larger value prolongs the outage of a task that is wrongly suspected.
+ */
+const quarantineMs = 10 * 60_000
+
+type Restart = Pick<ResolvedServiceSpec['restart'], 'delayMs' | 'attemptsMax'>
 
 /** True when the task's node died, or was lost, with the task on it; false when the node shut down gracefully. */
 export function diedWithNode(view: View, task: Task): boolean {
@@ -38,11 +48,19 @@ function nodeOf(view: View, { node }: Task): Node | undefined {
 function deathsInARow(view: View, tasks: readonly Task[], last: Task): readonly Task[] {
   const deaths: Task[] = []
   for (const task of tasks.filter(({ generation }) => generation <= last.generation).reverse()) {
-    if (isSameDeath(task, deaths.at(-1))) continue
+    if (isSameDeath(task, deaths.at(-1)) || (task !== last && endedInDelay(tasks, task))) continue
     if (!diedWithNode(view, task) || survivedMs(view, tasks, task) >= settledMs) break
     deaths.push(task)
   }
   return deaths
+}
+
+/** An attempt that was replaced before its start time is no evidence for or against the task. */
+function endedInDelay(tasks: readonly Task[], task: Task): boolean {
+  const next = tasks.find(({ generation }) => generation > task.generation)
+  if (next === undefined || next.createdAtMs >= (task.startAfterMs ?? 0)) return false
+  // A new spec version ignores the delay and may fix the task, so it starts a new row.
+  return next.specVersion === task.specVersion
 }
 
 /** During an exchange, one death of a node can end two tasks of a slot. */
@@ -56,15 +74,40 @@ function survivedMs(view: View, tasks: readonly Task[], task: Task): number {
 }
 
 /** Milliseconds before the next attempt may start, growing with each death. Undefined if the task is not suspected. */
-export function delayAfterDeathsMs(view: View, tasks: readonly Task[], last: Task, delayMs: number): number | undefined {
+export function delayAfterDeathsMs(view: View, tasks: readonly Task[], last: Task, restart: Restart): number | undefined {
   const deaths = deathsInARow(view, tasks, last)
   if (deaths.length < 2) return undefined
   const runsElsewhere = isOutlivedByReplica(view, last)
+  const longestMs = Math.max(...deaths.map((task) => survivedMs(view, tasks, task)))
   // Only the second death can pass as a coincidence. A task may kill slowly, or in one slot only.
-  if (deaths.length === 2 && (runsElsewhere || deaths.some((task) => survivedMs(view, tasks, task) >= suspiciousWithinMs)))
-    return undefined
-  const backoffMs = nextDelayMs(tasks, last, Math.max(delayMs, delayLeastMs))
-  return !runsElsewhere && isHalfLost(view, deaths) ? Math.max(backoffMs, lastNodesDelayMs) : backoffMs
+  if (deaths.length === 2 && (runsElsewhere || longestMs >= suspiciousWithinMs)) return undefined
+  const backoffMs = nextDelayMs(tasks, last, Math.max(restart.delayMs, delayLeastMs))
+  if (runsElsewhere || deaths.every(({ node }) => node === last.node)) return backoffMs
+  const { lost, left } = tollOf(view, last.service)
+  const isHalfLost = lost >= 2 && lost >= left
+  // The first run is not a restart, so `attemptsMax` restarts can cost one node more than that.
+  const isOverLimit = restart.attemptsMax > 0 && lost > Math.max(2, restart.attemptsMax)
+  const isStrong = deaths.length > 2 || longestMs < suddenWithinMs
+  if (isStrong && (isHalfLost || isOverLimit)) return Math.max(backoffMs, quarantineMs)
+  return isHalfLost ? Math.max(backoffMs, lastNodesDelayMs) : backoffMs
+}
+
+/** True if the task waits in a quarantine, for longer than any backoff. */
+export function isQuarantined({ desired, startAfterMs = 0, createdAtMs }: Task, { delayMs }: Restart): boolean {
+  return desired === 'ready' && startAfterMs - createdAtMs > Math.max(delayMs, delayMostMs) + delayLeastMs
+}
+
+/** The delay for the replacement of a quarantined task, once enough nodes are back. Undefined if the task keeps its start time. */
+export function delayAfterQuarantineMs(view: View, tasks: readonly Task[], task: Task, restart: Restart): number | undefined {
+  if (!isQuarantined(task, restart)) return undefined
+  const last = lastBefore(tasks, task)
+  const delayMs = (last && delayAfterDeathsMs(view, tasks, last, restart)) ?? restart.delayMs
+  return delayMs < quarantineMs ? delayMs : undefined
+}
+
+/** The newest attempt before `task` that got as far as its start time. */
+function lastBefore(tasks: readonly Task[], task: Task): Task | undefined {
+  return tasks.findLast((each) => each.generation < task.generation && !endedInDelay(tasks, each))
 }
 
 const oldestStart = new ViewCache<number>()
@@ -82,14 +125,26 @@ function isOutlivedByReplica(view: View, { service, specVersion, createdAtMs }: 
   return sinceMs < createdAtMs
 }
 
-/** True if several nodes of these attempts are still down, and no more nodes than that are left to take tasks. */
-function isHalfLost(view: View, deaths: readonly Task[]): boolean {
-  const lost = new Set(deaths.map((task) => nodeOf(view, task)).filter((node) => node?.state === 'down')).size
-  let left = 0
-  for (const { state, availability } of view.nodes()) {
-    if (state !== 'down' && availability === 'active' && ++left > lost) return false
-  }
-  return lost >= 2
+interface Toll {
+  /** Nodes that died within a minute of starting any replica of the service, and are still down. */
+  readonly lost: number
+  /** Nodes that can take tasks. */
+  readonly left: number
+}
+
+const tolls = new ViewCache<Toll>()
+
+function tollOf(view: View, service: string): Toll {
+  return tolls.get(view, service, () => {
+    const isCause = (task: Task): boolean =>
+      task.service === service && !isTerminal(task.observed) && diedWithNode(view, task) && survivedMs(view, [], task) < settledMs
+    const toll = { lost: 0, left: 0 }
+    for (const { id, state, availability } of view.nodes()) {
+      if (state === 'down' && [...view.tasksOfNode(id)].some(isCause)) toll.lost++
+      if (state !== 'down' && availability === 'active') toll.left++
+    }
+    return toll
+  })
 }
 
 /** The `task why` text for a slot's newest attempt after two or more node deaths. Undefined once the attempt has run a minute. */
@@ -97,7 +152,7 @@ export function deathsText(view: View, task: Task, nowMs: number): string | unde
   const tasks = [...view.tasksOfSlot(task.service, task.slot)].filter(({ desired }) => desired !== 'remove')
   if (tasks.at(-1)?.handle !== task.handle || (task.observed === 'running' && nowMs - task.observedAtMs >= settledMs))
     return undefined
-  const last = diedWithNode(view, task) ? task : tasks.at(-2)
+  const last = diedWithNode(view, task) ? task : lastBefore(tasks, task)
   const deaths = last === undefined ? [] : deathsInARow(view, tasks, last)
   if (deaths.length < 2) return undefined
   const nodes = new Set(deaths.map(({ node }) => node)).size

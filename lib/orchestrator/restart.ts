@@ -41,7 +41,7 @@ export function verdictAfter(
   if (last.specVersion !== specVersion && !wasLetStay(view, last, service, spec)) return { again: true, startAfterMs: undefined }
   const awaitedMs = awaitedUntilMs(last, spec.task, view.node(last.node ?? ''))
   if (awaitedMs !== undefined && awaitedMs > nowMs) return { again: true, startAfterMs: undefined, createAfterMs: awaitedMs }
-  if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart.delayMs, nowMs) }
+  if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart, nowMs) }
   const next = nextNode(view, service, spec, last)
   if (next === 'now') return { again: true, startAfterMs: stillAhead(last, nowMs) }
   if (next === undefined) {
@@ -64,8 +64,14 @@ function wasMoved(last: Task): boolean {
 }
 
 /** A moved task starts at once, unless it was still in a delay or is suspected of killing its nodes. */
-function startAfterMove(view: View, tasks: readonly Task[], last: Task, delayMs: number, nowMs: number): number | undefined {
-  const waitMs = delayAfterDeathsMs(view, tasks, last, delayMs)
+function startAfterMove(
+  view: View,
+  tasks: readonly Task[],
+  last: Task,
+  restart: ResolvedServiceSpec['restart'],
+  nowMs: number,
+): number | undefined {
+  const waitMs = delayAfterDeathsMs(view, tasks, last, restart)
   return waitMs === undefined ? stillAhead(last, nowMs) : nowMs + waitMs
 }
 

@@ -2,6 +2,7 @@
 import { isTerminal, type Task, taskId } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
+import { isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
 import { isServing, nodeIsGone } from './task-facts.js'
 
@@ -22,6 +23,11 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const startMs = startsAtMs(view, before, task.startAfterMs, task.createdAtMs)
   if (startMs <= nowMs) return undefined
   const inTime = seconds(startMs - nowMs)
+  const spec = view.spec(task.service, task.specVersion)
+  if (spec !== undefined && isQuarantined(task, spec.restart)) {
+    const remedy = `fix the task and update the service, or try now with \`skein service restart ${spec.name}\``
+    return `waits ${inTime} to spare the other nodes, less if the lost nodes return; ${remedy}`
+  }
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`
     : `waits for the one before it to stop, ${inTime} at most`

@@ -3,6 +3,7 @@ import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import { fencedUntilMs, type Silence } from '../fencing.js'
+import { endQuarantine } from '../fill.js'
 import { gateOf } from '../gate.js'
 import { earlier, inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
@@ -62,16 +63,12 @@ function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChang
 }
 
 /** Creates or starts the slot's task. Returns when to look again. */
-function advance(
-  view: View,
-  { slot, occupancy, node }: Place,
-  changes: TaskChanges,
-  nowMs: number,
-  silence: Silence,
-): number | undefined {
+function advance(view: View, place: Place, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
+  const { slot, occupancy, node } = place
   const present = occupancy.state === 'filled' ? occupancy.task : undefined
   const retry = occupancy.state === 'empty' ? occupancy : undefined
   if (present?.desired === 'running') return undefined
+  if (present !== undefined && endQuarantine(view, place, present, changes, nowMs)) return undefined
   if (retry?.createAfterMs !== undefined) return retry.createAfterMs
   const others = slot.tasks.filter((task) => task !== present)
   const startAfterMs = (present ?? retry)?.startAfterMs

@@ -32,7 +32,7 @@ export function crashIn(course: Course, rollout: Rollout, slot: Slot): Failure |
 
 function faultOf({ view, service, spec }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
   const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
-  if (delayAfterDeathsMs(view, ofRollout, task, 0) !== undefined) return 'seems to kill the nodes that run it'
+  if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedWithNode(task) || task.message.startsWith(stoppedMessage)) return undefined
   if (task.observed === 'failed') return `failed: ${task.message}`
   if (task.observed === 'complete')
