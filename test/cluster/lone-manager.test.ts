@@ -1,6 +1,11 @@
 /** A manager that is the only voter has nobody to wait for. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
-import { createPeer } from '../../lib/index.js'
+import { deferred } from '../../lib/base/deferred.js'
+import { connect, createPeer } from '../../lib/index.js'
+import { UdpSocket } from '../../lib/overlay/datagram/index.js'
+import { createPeerOver } from '../../lib/peer/peer.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 /** The election timeout is at least 100 s, so a manager that waited for it would fail the test. */
@@ -40,4 +45,36 @@ t.test("an app that changes the bytes it has read does not change its manager's 
   ;(await configs.get('c')).data.fill(0)
   t.equal(Buffer.from((await kv.get('k'))?.value ?? []).toString(), 'value')
   t.equal(Buffer.from((await configs.get('c')).data).toString(), 'data')
+})
+
+t.test('a call and a watch that arrive while the manager starts are answered', { timeout: 60_000 }, async (t) => {
+  const dir = freshDir(t)
+  const first = await createPeer({ dir })
+  const { url } = JSON.parse(await readFile(join(dir, 'control.json'), 'utf8')) as { url: string }
+  const since = await first.kv.put('a', '1')
+  await first.stop()
+  // Datagrams open after the links and before the manager.
+  const [isListening, mayGoOn] = [deferred(), deferred()]
+  const datagrams = async (address: string): Promise<UdpSocket> => {
+    isListening.resolve()
+    await mayGoOn.promise
+    return await UdpSocket.bind(address)
+  }
+  const starting = createPeerOver({ datagrams }, { dir })
+  t.teardown(async () => {
+    mayGoOn.resolve()
+    await (await starting).stop()
+  })
+  await isListening.promise
+  const client = await connect(url, { discover: false })
+  t.teardown(() => client.stop())
+  const written = client.kv.put('a', '2')
+  const changes = (async () => {
+    for await (const change of client.watch({ kinds: ['kv'], since })) if (change.version > since) return change
+    return undefined
+  })()
+  await t.rejects(client.kv.get('a', { deadlineMs: 100 }), 'the earlier calls have arrived, and no manager runs yet')
+  mayGoOn.resolve()
+  t.ok((await written) > since)
+  t.ok(await changes)
 })

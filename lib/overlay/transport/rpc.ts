@@ -58,7 +58,7 @@ export interface RpcContext {
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
-/** Answers a `call` or `streamUp` with a promise, a `stream` with an iterable or its promise. What it throws reaches the caller by its code. */
+/** Answers a `call` or `streamUp` with a promise, a `stream` with an iterable. What it throws reaches the caller by its code. */
 export type RpcHandler = (params: unknown, context: RpcContext) => Promise<unknown> | AsyncIterable<unknown>
 
 /** Method → handler; may grow while links are up. */

@@ -25,8 +25,6 @@ import { taskHandler } from './task-access.js'
 export interface HandlerWorld {
   /** Undefined on a worker. */
   manager(): Manager | undefined
-  /** Resolves once the peer has taken its stored role: a manager has then read its log. */
-  readonly hasRole: Promise<void>
   /** The last known managers, to which a worker redirects callers. */
   managers(): readonly ManagerAddress[]
   pool(): LinkPool
@@ -71,8 +69,6 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
       ...(address !== undefined && { address }),
     })
   }
-  // A manager that is still reading its log relays calls like a worker. Two such managers would pass a call back and forth.
-  const mustWait = ({ role }: Identity): boolean => role === 'manager' && world.manager() === undefined
   for (const verb of verbs) {
     const isBrief = briefVerbs.has(verb)
     handlers.set(`control.${verb}`, async (value, context) => {
@@ -80,7 +76,6 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
       const { params, requestId, deadlineMs, forwarded, by: said, who: named } = read(envelopeSchema, value)
       const by = workerAsking(identity, said)
       const who = verb.startsWith('kv.') ? undefined : requester(identity, link, named)
-      if (mustWait(identity)) await world.hasRole
       const own = world.manager()
       const signal = isBrief && own?.leading ? undefined : context.signal
       const head = { requestId, deadlineMs, who, ...(signal && { signal }), ...(by !== undefined && { by }) }
@@ -100,10 +95,9 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     })
   }
   for (const verb of streamVerbs) {
-    handlers.set(`control.${verb}`, async (value, { identity, signal }) => {
+    handlers.set(`control.${verb}`, (value, { signal }) => {
       const { params, forwarded } = read(streamEnvelopeSchema, value)
       const known = readStreamParams(verb, params)
-      if (mustWait(identity)) await world.hasRole
       const own = world.manager()
       if (own === undefined) return world.relay.stream(verb, known, signal)
       return forwarded ? own.control.carryOutStream(verb, known, signal) : own.control.streamWhileLed(verb, known, signal)

@@ -17,13 +17,13 @@ import { throwIfStopping } from '../parts.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
+import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
 
 export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
     manager: () => peer.manager,
-    hasRole: peer.hasRole.promise,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),
     clock: peer.clock,
@@ -33,6 +33,7 @@ export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<vo
     meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),
     localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
   })
+  if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)
   const last = (await founderAddress(peer)) ?? peer.stored?.address
   throwIfStopping(peer.stopping.signal)
   peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last })

@@ -1,7 +1,6 @@
 import type { Agent } from '../../agent/index.js'
 import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { Manager } from '../../manager/index.js'
@@ -32,10 +31,11 @@ export class PeerState {
   readonly options: ResolvedPeerOptions
   readonly clock: Clock
   readonly stopping = new AbortController()
+  /** Aborts once the start has opened the manager, if this peer is one. */
+  readonly rolesBegun = new AbortController()
   readonly identity: OwnIdentity
   readonly handlers = new Map<string, RpcHandler>()
   readonly comingIn = new ComingIn()
-  readonly hasRole = deferred()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
   stored: StoredIdentity | undefined

@@ -63,7 +63,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
     fail: (error) => startupWatch.fail(error),
   })
   await peer.roles.begin()
-  peer.hasRole.resolve()
+  peer.rolesBegun.abort()
 }
 
 async function tookPart(peer: PeerState): Promise<void> {

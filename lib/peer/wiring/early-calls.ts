@@ -1,0 +1,66 @@
+/**
+ * A starting manager accepts links before it has loaded its tables, and relays control calls as a worker would. If no other
+ * manager answers, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
+ */
+import { once, setMaxListeners } from 'node:events'
+import { streamVerbs, verbs } from '../../api/control.js'
+import { SkeinError } from '../../base/errors.js'
+import type { RpcHandler } from '../../overlay/transport/index.js'
+
+type Context = Parameters<RpcHandler>[1]
+
+/** Wraps the control handlers until `opened` aborts. Then each unanswered call runs again, under the same request id. */
+export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: AbortSignal): void {
+  setMaxListeners(0, opened)
+  const wrap = (method: string, early: typeof earlyCall | typeof earlyStream): void => {
+    const handler = handlers.get(method) as RpcHandler
+    handlers.set(method, (value, context) => early((each) => handler(value, each), context, opened))
+    opened.addEventListener('abort', () => handlers.set(method, handler), { once: true })
+  }
+  for (const verb of verbs) wrap(`control.${verb}`, earlyCall)
+  for (const verb of streamVerbs) wrap(`control.${verb}`, earlyStream)
+  wrap('join.credential', refuseEarly)
+}
+
+type Run = (context: Context) => ReturnType<RpcHandler>
+
+async function earlyCall(run: Run, context: Context, opened: AbortSignal): Promise<unknown> {
+  await heldBack(context, opened)
+  if (opened.aborted) return await run(context)
+  try {
+    return await run(endedBy(context, opened))
+  } catch (error) {
+    if (!opened.aborted || context.signal.aborted) throw error
+    return await run(context)
+  }
+}
+
+/** A client then tries its other addresses. */
+function refuseEarly(): Promise<never> {
+  const words = 'this manager is still starting; try again in a moment, or ask another manager'
+  return Promise.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', words, { leader: undefined }))
+}
+
+/** A stream that another manager has begun to answer stays with that manager. */
+async function* earlyStream(run: Run, context: Context, opened: AbortSignal): AsyncGenerator {
+  await heldBack(context, opened)
+  if (opened.aborted) return yield* run(context) as AsyncIterable<unknown>
+  const unanswered = new AbortController()
+  let isAnswered = false
+  opened.addEventListener('abort', () => isAnswered || unanswered.abort(), { once: true })
+  for await (const item of run(endedBy(context, unanswered.signal)) as AsyncIterable<unknown>) {
+    if (unanswered.signal.aborted) break
+    isAnswered = true
+    yield item
+  }
+  if (unanswered.signal.aborted) yield* run(context) as AsyncIterable<unknown>
+}
+
+/** Another manager's call is not relayed. Two starting managers would pass it back and forth without pause. */
+async function heldBack({ identity }: Context, opened: AbortSignal): Promise<void> {
+  if (identity.role === 'manager' && !opened.aborted) await once(opened, 'abort')
+}
+
+function endedBy({ identity, link, binding, deadlineMs, chunks, signal }: Context, end: AbortSignal): Context {
+  return { identity, link, binding, deadlineMs, chunks, signal: AbortSignal.any([signal, end]) }
+}

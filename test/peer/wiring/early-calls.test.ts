@@ -1,0 +1,28 @@
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import type { RpcHandler } from '../../../lib/overlay/transport/index.js'
+import { repeatEarlyCalls } from '../../../lib/peer/wiring/early-calls.js'
+
+t.test("a starting manager relays a client's calls, holds those of a manager, and issues no certificate", async (t) => {
+  const opened = new AbortController()
+  const answer = async (): Promise<string> => (opened.signal.aborted ? 'answered' : 'relayed')
+  const handlers = new Map<string, RpcHandler>([
+    ['control.kv.get', answer],
+    ['join.credential', answer],
+  ])
+  handlers.set('control.watch', async function* () {
+    yield await answer()
+  })
+  repeatEarlyCalls(handlers, opened.signal)
+  const call = (method: string, role: string) =>
+    handlers.get(method)?.({}, { identity: { role }, signal: new AbortController().signal } as never)
+  const ask = (role: string): Promise<unknown[]> =>
+    Promise.all([call('control.kv.get', role), (call('control.watch', role) as AsyncGenerator).next().then(({ value }) => value)])
+  t.same(await ask('operator'), ['relayed', 'relayed'])
+  await t.rejects(call('join.credential', 'newcomer') as Promise<void>, { message: /still starting/ })
+  const held = ask('manager')
+  await setImmediate()
+  opened.abort()
+  t.same(await held, ['answered', 'answered'])
+  t.equal(await call('join.credential', 'newcomer'), 'answered')
+})
