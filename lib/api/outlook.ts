@@ -88,7 +88,7 @@ export function notConvergedText(
   const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
   const failed = lastFailure(service, tasks)
   return (
-    `${service.name}: ${running} of ${desired} run what was asked for after ${timeoutMs} ms` +
+    `${service.name}: ${running} of ${desired} run what was asked for after ${Math.round(timeoutMs)} ms` +
     (older.length === 0 ? '' : `, and ${older.length} the version before`) +
     (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
     (service.why === undefined ? '' : `; ${service.why}`) +

@@ -156,6 +156,6 @@ export function deathsText(view: View, task: Task, nowMs: number): string | unde
   const deaths = last === undefined ? [] : deathsInARow(view, tasks, last)
   if (deaths.length < 2) return undefined
   const nodes = new Set(deaths.map(({ node }) => node)).size
-  if (nodes > 1) return `${nodes} nodes died while they ran it`
+  if (nodes > 1) return `${nodes} nodes died while they ran it${deaths.length > nodes ? `, ${deaths.length} times in a row` : ''}`
   return `its node died ${deaths.length} times while it ran there`
 }

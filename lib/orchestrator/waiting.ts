@@ -2,7 +2,7 @@
 import { isTerminal, type Task, taskId } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
-import { isQuarantined } from './node-death.js'
+import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
 import { isServing, nodeIsGone } from './task-facts.js'
 
@@ -31,6 +31,15 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`
     : `waits for the one before it to stop, ${inTime} at most`
+}
+
+/** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */
+export function delayText(view: View, task: Task): string | undefined {
+  const { desired, observed, startAfterMs = 0, createdAtMs } = task
+  if (desired !== 'ready' || observed !== 'ready' || startAfterMs <= createdAtMs) return undefined
+  const delay = `delayed by ${Math.max(1, Math.round((startAfterMs - createdAtMs) / 1000))} s`
+  const deaths = deathsText(view, task, createdAtMs)
+  return deaths === undefined ? delay : `${delay}: ${deaths}`
 }
 
 function seconds(durationMs: number): string {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { restartedMessage, stoppedMessage, type Task } from '../../lib/model/task.js'
-import { newTry, slotEnd, waitsFor } from '../../lib/orchestrator/index.js'
+import { delayText, newTry, slotEnd, waitsFor } from '../../lib/orchestrator/index.js'
 import { deathsText } from '../../lib/orchestrator/node-death.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
@@ -167,6 +167,7 @@ for (const level of [2, 3]) {
   t.test(`a quarantine names its remedy, and a deploy without changes ends it, at level ${level}`, async (t) => {
     const { cluster, web } = quarantined(level)
     t.match(waitsFor(cluster.tables, newest(cluster, web), cluster.silence, cluster.nowMs), /^waits 600 s .* service restart web/)
+    t.equal(delayText(cluster.tables, newest(cluster, web)), 'delayed by 600 s: 2 nodes died while they ran it')
     cluster.apply(...newTry(cluster.tables, web))
     cluster.settle()
     t.equal(cluster.running(web).length, 1)
@@ -194,6 +195,7 @@ t.test('nodes that are restarted use up no attempt, and the delay still grows', 
     return waitMs
   })
   t.same(waits, [0, 5_000, 10_000, 20_000, 40_000, 60_000, 60_000, 60_000])
+  t.equal(deathsText(cluster.tables, newest(cluster, web), cluster.nowMs), '2 nodes died while they ran it, 6 times in a row')
 })
 
 for (const [what, replicas, uptimeMs] of [

@@ -6,7 +6,7 @@ import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/task.js'
-import { heldUpdate, isAway, isNodeAway, isSuspended } from '../../orchestrator/index.js'
+import { delayText, heldUpdate, isAway, isNodeAway, isSuspended } from '../../orchestrator/index.js'
 import type { KeyValue, View } from '../../store/view.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
@@ -63,7 +63,8 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     // The tasks of a very large service are marked for removal only after the service is gone.
     desired: view.service(task.service) === undefined ? 'remove' : task.desired,
     observed: task.observed,
-    why: (task.observed === 'pending' ? facts.pendingWhy(task) : heldUpdate(view, task)) ?? task.message,
+    why:
+      (task.observed === 'pending' ? facts.pendingWhy(task) : (heldUpdate(view, task) ?? delayText(view, task))) ?? task.message,
     exitCode: task.exitCode,
     current: facts.current(view, task),
     exhausted: end === 'exhausted',
