@@ -50,10 +50,15 @@ function parse(text: string, from: number, depth: number): { readonly parts: rea
   if (depth > depthMax) throw new Refusal(`\${…} is nested more than ${depthMax} deep`)
   const parts: Part[] = []
   let at = from
+  // As in Compose, braces in a default pair up, so that JSON can be one. An unpaired `{` is text.
+  let open = 0
   while (at < text.length) {
-    if (depth > 0 && text[at] === '}') return { parts, end: at + 1 }
-    if (text[at] !== '$') {
-      const rest = depth > 0 ? text.slice(at).search(/[$}]/) : text.indexOf('$', at) - at
+    if (depth > 0 && text[at] === '}' && (open === 0 || !isClosedLater(text, at + 1, depth))) return { parts, end: at + 1 }
+    if (depth > 0 && (text[at] === '{' || text[at] === '}')) {
+      open += text[at] === '{' ? 1 : -1
+      parts.push(text.charAt(at++))
+    } else if (text[at] !== '$') {
+      const rest = depth > 0 ? text.slice(at).search(/[${}]/) : text.indexOf('$', at) - at
       const end = rest < 0 ? text.length : at + rest
       parts.push(text.slice(at, end))
       at = end
@@ -79,6 +84,16 @@ function parse(text: string, from: number, depth: number): { readonly parts: rea
   }
   if (depth > 0) throw new Refusal(`a \${ is never closed by }`)
   return { parts, end: at }
+}
+
+/** True if enough unpaired `}` follow to close `count` variables. */
+function isClosedLater(text: string, from: number, count: number): boolean {
+  let open = count
+  for (let at = from; at < text.length && open > 0; at++) {
+    if (text[at] === '{') open++
+    else if (text[at] === '}') open--
+  }
+  return open === 0
 }
 
 function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): string {

@@ -39,6 +39,17 @@ t.test('every form gives what the specification says', (t) => {
   t.end()
 })
 
+t.test('braces in a default pair up, and an unpaired one is text', async (t) => {
+  for (const [text, expected] of [
+    ['${A:-{"x":{}}}', 'a'],
+    ['${NONE:-{"x":"${B}"}}!', '{"x":"b"}!'],
+    ['${NONE:-{{.Task.Slot}}-b}', '{{.Task.Slot}}-b'],
+    ['${NONE:-{} ${B}', '{ b'],
+    ['${NONE:-${ALSO_NONE:-{}}', '{'],
+  ] as const)
+    t.strictSame(interpolate(text, env), { ok: true, text: expected, unset: [] }, text)
+})
+
 t.test('what is malformed or required and missing is refused with words that name it', (t) => {
   const cases: readonly (readonly [text: string, why: RegExp])[] = [
     ['${', /name must follow/],
