@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { isError, SkeinError } from '../base/errors.js'
+import { refuseUnknown } from '../model/options.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { StackBuild } from './build.js'
@@ -74,6 +75,7 @@ const deviceForm = /^\/(?:dev|proc)\//
  * @see Compose specification; Docker's `stack deploy` for merging, names and labels
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read'])
   const { read = readFileOrStdin } = options
   const parsed = await parseFiles(file, options)
   const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }

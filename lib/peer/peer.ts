@@ -25,7 +25,7 @@ import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
-import { refuseStop, type StopOptions } from './stopping/stop-options.js'
+import { checkStop, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
@@ -381,8 +381,11 @@ class RunningPeer implements Peer {
 
   stop(options: StopOptions = {}): Promise<void> {
     const { drain = false, timeoutMs = 30_000, tasks } = options
-    const refusal = refuseStop(options, this.#state.options.dir)
-    if (refusal !== undefined) return Promise.reject(refusal)
+    try {
+      checkStop(options, this.#state.options.dir)
+    } catch (error) {
+      return Promise.reject(error)
+    }
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
     this.#stopped ??= this.#stop(drain, timeoutMs, undefined)
     return this.#stopped

@@ -5,7 +5,8 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { connect, createPeer, inlineDriver, isSkeinError, type Peer } from '../../lib/index.js'
+import { loadStack } from '../../lib/compose/index.js'
+import { connect, createPeer, inlineDriver, isSkeinError, type Peer, processDriver } from '../../lib/index.js'
 import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
 import { eventually, freshDir, quick, startPeer } from './support.js'
 
@@ -201,6 +202,16 @@ t.test('bad options are refused by name', async (t) => {
   })
   await t.rejects(createPeer({ nmae: 'x' } as object), /nmae: unknown option/)
   await t.rejects(createPeer({ listen: 'here' }), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'listen' } })
+  t.throws(() => processDriver({ logByteMax: 1 } as object), /did you mean logBytesMax/)
+  t.throws(() => inlineDriver({ function: {} } as never), /did you mean functions/)
+  await t.rejects(loadStack('stack.yml', { enw: {} } as object), /loadStack: unknown option enw/)
+  const peer = await startPeer(t, { timing: quick })
+  t.throws(() => peer.endpoints.list({ servce: 'web' } as object), /did you mean service/)
+  const changes = peer.endpoints.watch({ servce: 'web' } as object)
+  await t.rejects(changes[Symbol.asyncIterator]().next(), /did you mean service/)
+  await t.rejects(peer.stop({ drian: true } as object), /did you mean drain/)
+  t.ok(peer.live())
+  await t.resolves(peer.stop('SIGTERM' as never), 'stop can be a listener')
 })
 
 t.test('a peer comes back from its directory as itself, with everything it acknowledged', { timeout: 180_000 }, async (t) => {

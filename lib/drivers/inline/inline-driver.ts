@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
@@ -43,7 +44,9 @@ const abandonedCode = 137
  * its signal is abandoned after the grace (exit code 137): the task counts as ended, whatever the function does later is ignored.
  * Lines are kept in memory and end with this process: 512 KiB of each task, 64 MiB of all that have ended.
  */
-export function inlineDriver({ functions }: InlineDriverOptions): RuntimeDriver {
+export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
+  refuseUnknown('inlineDriver', options, ['functions'])
+  const { functions } = options
   const logs = new LogShelf(logBounds)
   return {
     name: 'inline',

@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/pr
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { LogShelf, unitPrefix } from '../log-shelf.js'
@@ -53,6 +54,7 @@ export interface ProcessDriverOptions {
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver {
+  refuseUnknown('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
   const { dir, logBytesMax = 1024 * 1024, logFilesMax = 2 } = options
   const { endedLogsBytesMax = dir === undefined ? 64 * 1024 * 1024 : 1024 ** 3 } = options
   requireWhole('logBytesMax', logBytesMax, 2 * lineBytesMax)

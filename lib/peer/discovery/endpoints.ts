@@ -1,10 +1,13 @@
 /** This process's view of service endpoints: the gossip rows of all networks, merged by task and marked eligible or not. */
+
 import type { Agent } from 'node:http'
+import { sharedOptions } from '../../api/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../api/types.js'
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
 import type { RouteTable } from '../../discovery/index.js'
+import { refuseUnknown } from '../../model/options.js'
 import { parseTaskId } from '../../model/task.js'
 import { Announcements } from './announcements.js'
 import type { HeldRow, NetworkGossip, RowRef } from './network-gossip.js'
@@ -33,6 +36,7 @@ export class PeerEndpoints implements Endpoints {
   }
 
   list(filter: EndpointFilter = {}): readonly Endpoint[] {
+    refuseUnknown('endpoints.list', filter, ['service', 'network'], sharedOptions)
     return [...this.#endpointsOf(this.#networks.rows(), filter), ...this.announcements.list(filter)].sort(byServiceAndSlot)
   }
 
@@ -74,6 +78,7 @@ export class PeerEndpoints implements Endpoints {
     signal,
     ...filter
   }: EndpointFilter & { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly EndpointChange[], void> {
+    refuseUnknown('endpoints.watch', filter, ['service', 'network', 'signal'], sharedOptions)
     const over = signal === undefined ? this.#stopping.signal : AbortSignal.any([signal, this.#stopping.signal])
     const told = new Map<string, Endpoint>()
     // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.

@@ -1,4 +1,6 @@
+import { sharedOptions } from '../../api/call-options.js'
 import { SkeinError } from '../../base/errors.js'
+import { refuseUnknown } from '../../model/options.js'
 
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
@@ -9,14 +11,15 @@ export interface StopOptions {
   readonly tasks?: 'stop' | 'keep'
 }
 
-/** The error for options that cannot be followed, if any. `dir` is the peer's data directory. */
-export function refuseStop({ drain, tasks = 'stop' }: StopOptions, dir: string | undefined): SkeinError | undefined {
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkStop(options: StopOptions, dir: string | undefined): void {
+  // As a listener, `stop` receives the name of a signal or an event, which are not options.
+  if (options.constructor === Object) refuseUnknown('stop', options, ['drain', 'timeoutMs', 'tasks'], sharedOptions)
+  const { drain, tasks = 'stop' } = options
   const refusal = (words: string): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `stop: tasks: ${words}`, { option: 'tasks', got: tasks })
-  if (tasks === 'stop') return undefined
-  if (tasks !== 'keep') return refusal(`expected 'stop' or 'keep', got ${String(tasks)}`)
-  if (drain) return refusal("'keep' and drain exclude each other; choose one")
-  return dir === undefined
-    ? refusal("'keep' needs a peer with a dir, because no later start could take the containers over")
-    : undefined
+  if (tasks === 'stop') return
+  if (tasks !== 'keep') throw refusal(`expected 'stop' or 'keep', got ${String(tasks)}`)
+  if (drain) throw refusal("'keep' and drain exclude each other; choose one")
+  if (dir === undefined) throw refusal("'keep' needs a peer with a dir, because no later start could take the containers over")
 }

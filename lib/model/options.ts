@@ -1,0 +1,28 @@
+/** Refuses unknown options of public functions. */
+import { SkeinError } from '../base/errors.js'
+import { nearest } from './validate.js'
+
+/**
+ * Rejects unknown options. A key whose value is undefined counts as absent.
+ * @param call the public name of the call, such as `kv.put`
+ * @param ignored keys that are accepted but never suggested
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, naming the option and the closest known name
+ */
+export function refuseUnknown(call: string, given: unknown, known: readonly string[], ignored: readonly string[] = []): void {
+  // `names.map(services.get)` passes the array index as the options.
+  if (given === undefined || given === null || typeof given === 'number') return
+  if (typeof given !== 'object' || Array.isArray(given) || given instanceof AbortSignal)
+    throw invalidOption('options', `${call}: expected its options as an object with ${known.join(', ')}`, undefined)
+  for (const [option, value] of Object.entries(given)) {
+    if (option === 'signal' && value instanceof AbortController)
+      throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
+    if (value === undefined || known.includes(option) || ignored.includes(option)) continue
+    const near = nearest(option, known)
+    const words = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`
+    throw invalidOption(option, words, undefined)
+  }
+}
+
+export function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, ...(got !== undefined && { got }) })
+}
