@@ -90,8 +90,9 @@ export class Lines implements View {
 
   #nameAway({ last: { away = [] }, named }: Said): void {
     for (const { task, name, node } of away) {
-      if (named.has(task)) continue
-      named.add(task)
+      // A task that was named as slow to stop is named again when its node goes down.
+      if (named.has(`${task} away`)) continue
+      named.add(`${task} away`)
       this.#say(awayText(name, node))
     }
   }

@@ -241,6 +241,18 @@ t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that
   t.match(world.state.calls.at(-1), { verb: 'follow', args: [[{ type: 'removed', service: 'id-web' }], {}] })
 })
 
+t.test('a task whose node goes down during the wait is named as not waited for', async (t) => {
+  const world = fakeWorld()
+  world.state.services = [fakeService('web')]
+  world.state.ends = async function* () {
+    yield { desired: 0, running: 1, phase: 'rolling', slots: [], ending: [stopping] }
+    world.clock.advance(2_000)
+    yield { desired: 0, running: 0, phase: 'rolling', slots: [], away: [stopping] }
+  }
+  t.equal(await run(world, 'service rm web'), 0)
+  t.equal(world.err(), 'web.1 is stopping on w1: its process has not ended yet\nweb.1 is not waited for: its node w1 is down\n')
+})
+
 t.test('drain waits for the processes of the node; --detach waits for nothing', async (t) => {
   const world = fakeWorld()
   world.state.nodes = [fakeNode('w1')]
