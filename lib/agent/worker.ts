@@ -144,7 +144,11 @@ export class Worker {
     await inTurns(set, (some) => this.#assign(some))
     if (this.#closing) return
     if (type === 'complete') {
-      await this.#remembered(this.#options.db.filled())
+      const { db, logger } = this.#options
+      // A first start that failed also leaves an empty table, but such a node has no tasks to lose.
+      if (db.hasForgotten && set.length > 0)
+        logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
+      await this.#remembered(db.filled())
       this.#dropKept()
     }
     const wanted = new Set(set.map(({ id }) => id))

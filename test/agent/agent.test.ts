@@ -2,6 +2,7 @@ import t from 'tap'
 import type { Agent } from '../../lib/agent/index.js'
 import { deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { silentLogger } from '../../lib/base/logger.js'
 import type { UnitEnd } from '../../lib/drivers/driver.js'
 import { inlineDriver, type KeptLog, type Unit } from '../../lib/drivers/index.js'
 import { makeKey } from '../../lib/storage/keyspace.js'
@@ -249,12 +250,14 @@ t.test('an agent that lost task rows reruns no task that may have started, and r
   await storage.open().batch([{ type: 'delete', key: makeKey('agent', 'task', 'web.1.1') }], { sync: false })
   manager.reports.length = 0
   const driver = new FakeDriver()
-  await again(driver).start()
+  const warnings: string[] = []
+  await again(driver, { logger: { ...silentLogger, warn: (_, words) => warnings.push(words) } }).start()
   await manager.until(() => manager.stateOf('web.1.1') === 'failed' && manager.stateOf('web.2.1') === 'failed')
   t.equal(manager.reportOf('web.1.1')?.message, 'the peer restarted')
   manager.push(incremental(1, { set: [aTask('web.1.2')] }))
   await manager.until(() => manager.stateOf('web.1.2') === 'running')
   t.same(driver.calls, ['prepare web.1.2', 'start web.1.2'])
+  t.same(warnings, ['the task table in db/ was damaged; tasks that may have started are replaced'])
 })
 
 t.test('an agent whose state was wiped stops no unknown task and runs its assignments', async (t) => {
