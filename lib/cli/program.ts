@@ -1,4 +1,4 @@
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import { actIn, addSharedOptions, ownFlagsFirst } from './command.js'
 import { addBackupCommands } from './commands/backup.js'
 import { addClusterCommands } from './commands/cluster.js'
@@ -63,11 +63,18 @@ export function buildProgram(world: CliWorld, finish: (code: number) => void): C
   addSecurityCommands(program, act)
   addBackupCommands(program, act)
   addRaftCommands(program, act)
-  // Docker's longer names of the two most typed commands.
+  // Docker's longer names of the two most typed commands, and its spelling of a flag.
   for (const noun of program.commands)
     for (const command of noun.commands) {
       if (command.name() === 'ls') command.alias('list')
       if (command.name() === 'rm') command.alias('remove')
+      if (command.options.some(({ long }) => long === '--detach')) acceptDetachValues(command)
     }
   return program
+}
+
+/** Scripts written for Swarm say `--detach=false` to wait. commander gives a switch no value, so each spelling is a switch. */
+function acceptDetachValues(command: Command): void {
+  command.addOption(new Option('--detach=false').hideHelp())
+  command.addOption(new Option('--detach=true').hideHelp().implies({ detach: true }))
 }

@@ -253,6 +253,23 @@ t.test('a task whose node goes down during the wait is named as not waited for',
   t.equal(world.err(), 'web.1 is stopping on w1: its process has not ended yet\nweb.1 is not waited for: its node w1 is down\n')
 })
 
+t.test("Docker's spellings of --detach decide whether a command waits", async (t) => {
+  for (const [flag, waits] of [
+    ['-d', false],
+    ['--detach=true', false],
+    ['--detach=false', true],
+  ] as const) {
+    const world = fakeWorld()
+    world.state.services = [fakeService('web')]
+    t.equal(await run(world, `service update ${flag} --env-add A=1 web`), 0)
+    t.equal(
+      world.state.calls.some(({ verb }) => verb === 'follow'),
+      waits,
+      flag,
+    )
+  }
+})
+
 t.test('drain waits for the processes of the node; --detach waits for nothing', async (t) => {
   const world = fakeWorld()
   world.state.nodes = [fakeNode('w1')]

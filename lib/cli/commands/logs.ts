@@ -19,9 +19,9 @@ export interface LogFlags {
 export function addLogOptions(command: Command): Command {
   return command
     .option('-f, --follow', 'go on with new lines until interrupted')
-    .option('--tail <n>', 'only the last n lines of each task', count)
+    .option('-n, --tail <n>', 'only the last n lines of each task', count)
     .option('--since <when>', 'only lines since, as 10m or 2026-01-31T12:00:00Z')
-    .option('--timestamps', 'begin each line with its time')
+    .option('-t, --timestamps', 'begin each line with its time')
 }
 
 /** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -18,7 +18,7 @@ export function addNodeCommands(program: Command, act: Act): void {
   add('ls', 'list the nodes').action(act(list))
   add('inspect <node>', 'everything about one node, as JSON').action(act(inspect))
   add('drain <node>', 'move its tasks elsewhere, give it no new ones, and wait until its processes have ended')
-    .option('--detach', 'do not wait')
+    .option('-d, --detach', 'do not wait')
     .option('--hold <duration>', 'let tasks that no other node can take run this long, as 60s; then all are stopped', duration)
     .action(act(drain))
   add('pause <node>', 'give it no new tasks; those that run stay').action(act(setAvailability('pause')))

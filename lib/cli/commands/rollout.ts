@@ -17,7 +17,7 @@ export function addRolloutCommands(program: Command, act: Act): void {
     .action(act(status))
   add('history <service>', 'list the versions that a rollback can restore').action(act(history))
   add('pause <service>', 'replace no further slot').action(act(pause))
-  add('resume <service>', 'continue a paused rollout, and wait').option('--detach', 'do not wait').action(act(resume))
+  add('resume <service>', 'continue a paused rollout, and wait').option('-d, --detach', 'do not wait').action(act(resume))
 }
 
 export async function rollBack(

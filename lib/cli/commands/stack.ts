@@ -33,7 +33,7 @@ export function addStackCommands(program: Command, act: Act): void {
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
   add('rm <stack...>', 'remove all services, secrets, configs and networks of stacks, and wait until their processes have ended')
-    .option('--detach', 'do not wait until they have ended')
+    .option('-d, --detach', 'do not wait until they have ended')
     .action(act(remove))
 }
 
