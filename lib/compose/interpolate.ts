@@ -51,9 +51,10 @@ function parse(text: string, from: number, depth: number): { readonly parts: rea
   const parts: Part[] = []
   let at = from
   // As in Compose, braces in a default pair up, so that JSON can be one. An unpaired `{` is text.
+  const isPaired = depth > 0 && isClosedLater(text, from, depth)
   let open = 0
   while (at < text.length) {
-    if (depth > 0 && text[at] === '}' && (open === 0 || !isClosedLater(text, at + 1, depth))) return { parts, end: at + 1 }
+    if (depth > 0 && text[at] === '}' && (open === 0 || !isPaired)) return { parts, end: at + 1 }
     if (depth > 0 && (text[at] === '{' || text[at] === '}')) {
       open += text[at] === '{' ? 1 : -1
       parts.push(text.charAt(at++))
