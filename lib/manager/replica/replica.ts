@@ -54,7 +54,8 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     tickMs,
     electionTicks,
-    // A start replays the log in cold code: 10,000 entries would take as long as all the rest of it.
+    // A start replays the log in cold code, so snapshots come early. Under full load, that would cost a fifth of the writes.
+    snapshotEveryEntries: 25_000,
     snapshotEarlyEntries: 1_000,
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
   })

@@ -29,7 +29,7 @@ export interface RaftRunnerOptions {
    */
   readonly snapshotEveryEntries?: number
   /**
-   * Fewer entries that suffice for a snapshot once the last one is 2 s old. This shortens the replay at the next start, and
+   * Fewer entries that suffice for a snapshot once the last one is 2 s old, or 2 s for each MiB. This shortens the replay at the next start, and
    * costs a peer under full load nothing. Default: none.
    */
   readonly snapshotEarlyEntries?: number

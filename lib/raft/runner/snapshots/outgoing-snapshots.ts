@@ -72,6 +72,7 @@ export class OutgoingSnapshots {
 
   /** Index of the oldest snapshot being sent or installed, if any. Its receiver will need the entries after it. */
   get oldestIndex(): number | undefined {
+    if (this.#sending.size + this.#arrived.size === 0) return undefined
     const indexes = [...this.#sending.values()].map(({ snapshot }) => snapshot.index)
     for (const [to, index] of this.#arrived) {
       const match = this.#parts.matchOf(to)

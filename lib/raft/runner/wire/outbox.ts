@@ -38,11 +38,15 @@ export interface OutboxHooks {
 /** A new frame starts beyond this size. Links split frames over 64 KiB, which costs the receiver an extra copy. */
 const frameFullBytes = 56 * 1024
 /**
- * How long an append that no commit needs waits for other messages. An empty append usually carries only a commit index, which
- * the next append repeats. A straggler gets several entries in one frame and one sync. A longer hold delays a commit more when a
- * member of the quorum stalls.
+ * How long an empty append waits for other messages. It usually carries only a commit index, which the next append repeats.
+ * Without the delay, each write of a single client would cost every follower two frames and two responses.
  */
 const holdMs = 3
+/**
+ * How long a straggler's appends are gathered into one frame and one sync. A shorter time saves little with a single client. A
+ * longer time delays a commit more when a member of the quorum stalls.
+ */
+const stragglerHoldMs = 10
 
 /** The messages that wait for one peer. */
 interface Waiting {
@@ -76,12 +80,13 @@ export class RaftOutbox {
     else waiting.messages.push(message)
   }
 
-  /** Sends the queued messages, but holds appends that no commit needs for up to `holdMs`. */
+  /** Sends the queued messages, but holds appends that no commit needs for a moment. */
   flush(): void {
     if (this.#waiting.size === 0) return
     for (const [to, waiting] of this.#waiting) {
-      if (!waiting.isDue && waiting.messages.every(this.#hooks.isStraggler(to) ? isAppend : isEmptyAppend)) {
-        this.#hold(waiting)
+      const isStraggler = this.#hooks.isStraggler(to)
+      if (!waiting.isDue && waiting.messages.every(isStraggler ? isAppend : isEmptyAppend)) {
+        this.#hold(waiting, isStraggler ? stragglerHoldMs : holdMs)
         continue
       }
       waiting.cancelHold?.()
@@ -103,14 +108,19 @@ export class RaftOutbox {
     this.#waiting.clear()
   }
 
-  #hold(waiting: Waiting): void {
-    waiting.cancelHold ??= this.#clock.after(holdMs, () => {
+  #hold(waiting: Waiting, forMs: number): void {
+    waiting.cancelHold ??= this.#clock.after(forMs, () => {
       waiting.isDue = true
       this.#hooks.wake()
     })
   }
 
   #sendAll(to: RaftId, messages: readonly Message[]): void {
+    const first = messages[0] as Message
+    if (messages.length === 1) {
+      this.#send(to, messages, isAppend(first) ? 'appends' : 'raft')
+      return
+    }
     for (const frame of fill(messages.filter((message) => !isAppend(message)))) this.#send(to, frame, 'raft')
     for (const frame of fill(messages.filter(isAppend))) this.#send(to, frame, 'appends')
   }
