@@ -17,9 +17,10 @@ export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const sati
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function headOf(call: string, o: Call | undefined, own: readonly string[] = []): CallHead {
+  if (o === undefined || o === null) return { requestId: nanoid(), deadlineMs: defaultDeadlineMs }
   refuseUnknown(call, o, [...sharedOptions, ...own])
-  const deadlineMs = o?.deadlineMs ?? defaultDeadlineMs
-  const requestId = o?.requestId ?? nanoid()
+  const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
+  const requestId = o.requestId ?? nanoid()
   if (!(deadlineMs > 0 && deadlineMs <= deadlineMsMax)) {
     const words = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
     throw invalidOption('deadlineMs', words, deadlineMs)

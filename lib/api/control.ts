@@ -15,7 +15,7 @@ import { type HttpVerbs, httpSchemas } from './http-control.js'
 import { type ImageVerbs, imageSchemas } from './image-control.js'
 import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
 import type { ServiceVersion } from './rollout-types.js'
-import { keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
+import { isWholeText, keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
 import type {
   CertificateAuthority,
@@ -331,8 +331,16 @@ export const streamVerbs = Object.keys(streamSchemas) as readonly StreamVerb[]
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming verb, path and what was expected
  */
 export function readParams<V extends Verb>(verb: V, params: unknown): ControlVerbs[V][0] {
+  if (verb === 'kv.put' && isPlainPut(params)) return params as ControlVerbs[V][0]
   refuseTooMany(verb, params)
   return read(verb, verbSchemas[verb], params) as ControlVerbs[V][0]
+}
+
+/** The most frequent request needs no schema: a key of whole characters, a value, and nothing else. */
+function isPlainPut(params: unknown): boolean {
+  if (typeof params !== 'object' || params === null || !('key' in params && 'value' in params)) return false
+  const { key, value } = params
+  return typeof key === 'string' && isWholeText(key) && value instanceof Uint8Array && Object.keys(params).length === 2
 }
 
 /** Validates a stream verb's untrusted parameters. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

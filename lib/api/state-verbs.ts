@@ -1,7 +1,9 @@
 /** The part of the control API that serves transactions, counters, topics, events and `services.ensure`. */
 import * as v from 'valibot'
+import type { SkeinError } from '../base/errors.js'
 import { transactionItemsMax, ttlMsMax } from '../model/kv.js'
 import type { ServiceSpec } from '../model/service.js'
+import { requestIdCharsMax } from './call-limits.js'
 import type { ClusterEvent } from './event-types.js'
 import type { KeyReading } from './kv-types.js'
 import type { Service, Version } from './types.js'
@@ -65,7 +67,13 @@ interface Restrictable {
   readonly restrictedTo?: string
 }
 
+/** One of the puts that `put-gatherer` sends together. */
+export type GatheredPut = readonly [requestId: string, key: string, value: Uint8Array]
+export const gatheredPutsMax = 256
+
 export interface StateVerbs {
+  /** Answers with the version or the final refusal of each put. If the call fails, its error holds for every put. */
+  'kv.puts': [{ readonly puts: readonly GatheredPut[] }, readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]]
   'kv.read': [{ readonly key: string }, KeyReading]
   'kv.transaction': [{ readonly checks: readonly WireCheck[]; readonly writes: readonly WireWrite[] }, Version]
   'kv.increment': [{ readonly key: string; readonly by: number; readonly ttlMs?: number }, number]
@@ -84,10 +92,11 @@ export interface StateVerbs {
 export const restrictableVerbs: ReadonlySet<string> = new Set<keyof StateVerbs>(['events.list', 'services.ensure'])
 
 /** A lone surrogate has no UTF-8 encoding, so two different keys could collide. */
-export const keySchema = v.pipe(
-  v.string(),
-  v.check((text) => !/\p{Surrogate}/u.test(text), 'expected whole characters; it was cut through one'),
-)
+export function isWholeText(text: string): boolean {
+  return text.isWellFormed()
+}
+
+export const keySchema = v.pipe(v.string(), v.check(isWholeText, 'expected whole characters; it was cut through one'))
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const id = v.pipe(v.string(), v.maxLength(128))
@@ -104,7 +113,17 @@ const message = v.strictObject({
   serial: count,
 })
 
+function isGatheredPut(put: unknown): boolean {
+  if (!Array.isArray(put) || put.length !== 3) return false
+  const [requestId, key, value]: readonly unknown[] = put
+  const isId = typeof requestId === 'string' && requestId.length > 0 && requestId.length <= requestIdCharsMax
+  return isId && typeof key === 'string' && isWholeText(key) && value instanceof Uint8Array
+}
+
 export const stateSchemas = {
+  'kv.puts': v.strictObject({
+    puts: v.pipe(v.array(v.custom(isGatheredPut, 'expected a request id, a key and a value')), v.maxLength(gatheredPutsMax)),
+  }),
   'kv.read': v.strictObject({ key: keySchema }),
   'kv.transaction': v.strictObject({
     checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),

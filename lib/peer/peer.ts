@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { clusterOver } from '../api/cluster.js'
 import { LinkCaller } from '../api/link-caller.js'
+import { PutGatherer } from '../api/put-gatherer.js'
 import type { ManagerAddress } from '../api/session.js'
 import type { Call, Cluster, Endpoints, Status } from '../api/types.js'
 import { type Deferred, deferred } from '../base/deferred.js'
@@ -100,7 +101,8 @@ class RunningPeer implements Peer {
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
     const relay = new LinkCaller({ clock, random, stopping, choice })
     this.#relay = relay
-    const caller = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
+    this.#caller = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
+    const caller = new PutGatherer(this.#caller, clock)
     this.#coordinator = new Coordinator({
       caller,
       clock,
@@ -111,7 +113,6 @@ class RunningPeer implements Peer {
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#state.managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
-    this.#caller = caller
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head))
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),

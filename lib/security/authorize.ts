@@ -64,6 +64,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.topics.poll': everybody,
   'control.kv.list': everybody,
   'control.kv.put': everybody,
+  'control.kv.puts': everybody,
   'control.kv.delete': everybody,
 
   // Operating.

@@ -47,7 +47,7 @@ export interface SubmitOptions {
   readonly who?: string | undefined
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 export type Accepted = Extract<Outcome, { ok: true }>

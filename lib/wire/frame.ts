@@ -51,16 +51,16 @@ export function framesOf(
 /** Reads one frame; its payload is a view. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
 export function readFrame(bytes: Uint8Array): Frame {
   if (bytes.length < headerBytes) throw badFrame('length', `${bytes.length} bytes are no frame`)
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  const channel = channelOf(view.getUint8(1))
-  if (channel === undefined) throw badFrame('channel', `no channel ${view.getUint8(1)}`)
-  const flags = view.getUint8(2)
-  if ((flags & ~flagMore) !== 0 || view.getUint8(3) !== 0) throw badFrame('flags', `unknown flags ${flags}`)
-  const sizeBytes = view.getUint32(4)
+  const byte = (at: number): number => bytes[at] as number
+  const channel = channelOf(byte(1))
+  if (channel === undefined) throw badFrame('channel', `no channel ${byte(1)}`)
+  const flags = byte(2)
+  if ((flags & ~flagMore) !== 0 || byte(3) !== 0) throw badFrame('flags', `unknown flags ${flags}`)
+  const sizeBytes = byte(4) * 2 ** 24 + ((byte(5) << 16) | (byte(6) << 8) | byte(7))
   if (sizeBytes !== bytes.length - headerBytes)
     throw badFrame('length', `${sizeBytes} claimed, ${bytes.length - headerBytes} there`)
   if (sizeBytes > framePayloadMaxBytes) throw badFrame('length', `${sizeBytes} is over ${framePayloadMaxBytes}`)
-  return { version: view.getUint8(0), channel, more: flags === flagMore, payload: bytes.subarray(headerBytes) }
+  return { version: byte(0), channel, more: flags === flagMore, payload: bytes.subarray(headerBytes) }
 }
 
 /** Reassembles the messages of one link. Holds at most one partial message per channel, within the channel's limit. */

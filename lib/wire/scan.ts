@@ -14,7 +14,6 @@ export interface Tally {
  * @see https://github.com/msgpack/msgpack/blob/master/spec.md
  */
 export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, tally?: Tally): string | undefined {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const open: number[] = [] // values still missing in each container around the present one
   let missing = 1
   let at = 0
@@ -27,7 +26,7 @@ export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, ta
     missing--
     if (++values > valuesMax) return `more than ${valuesMax} values`
     if (at >= bytes.length) return `ends early at byte ${at}`
-    const token = view.getUint8(at++)
+    const token = bytes[at++] as number
     let children = 0
     if (token <= 0x7f || token >= 0xe0) continue
     if (token <= 0x8f) children = (token & 0x0f) * 2
@@ -42,7 +41,7 @@ export function scan(bytes: Uint8Array, valuesMax = Number.POSITIVE_INFINITY, ta
       const sizeBytes = lengthBytes(token)
       if (sizeBytes === undefined) return `type 0x${token.toString(16)} at byte ${at - 1} is not used here`
       if (at + sizeBytes > bytes.length) return `ends early at byte ${at}`
-      const length = sizeBytes === 0 ? 0 : readLength(view, at, sizeBytes)
+      const length = sizeBytes === 0 ? 0 : readLength(bytes, at, sizeBytes)
       at += sizeBytes
       if (token === 0xdc || token === 0xdd) children = length
       else if (token === 0xde || token === 0xdf) children = length * 2
@@ -110,7 +109,8 @@ function fixedBytes(token: number): number {
   return 0
 }
 
-function readLength(view: DataView, at: number, sizeBytes: 1 | 2 | 4): number {
-  if (sizeBytes === 1) return view.getUint8(at)
-  return sizeBytes === 2 ? view.getUint16(at) : view.getUint32(at)
+function readLength(bytes: Uint8Array, at: number, sizeBytes: 1 | 2 | 4): number {
+  let length = 0
+  for (let offset = 0; offset < sizeBytes; offset++) length = length * 0x100 + (bytes[at + offset] as number)
+  return length
 }

@@ -1,8 +1,10 @@
 /** The verbs of the key-value store. */
 
 import { invalidOption } from '../../api/call-options.js'
-import type { Verb } from '../../api/control.js'
+import { type CallHead, type ControlVerbs, unknownOutcome, type Verb } from '../../api/control.js'
 import type { WireWrite } from '../../api/state-verbs.js'
+import { SkeinError } from '../../base/errors.js'
+import { retryClassOf } from '../../base/retry.js'
 import type { Op } from '../../model/command.js'
 import type { Store } from '../../store/store.js'
 import { ownCopy, pageOf, presentKey } from './present.js'
@@ -30,8 +32,11 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
       if (result !== undefined) return result
       throw invalidOption('requestId', 'kv.increment: this requestId belongs to a different call; use a new id', head.requestId)
     },
-    'kv.put': async ({ key, value, ifVersion }, head) =>
-      await submit([{ op: 'kv.put', key, value, ...(ifVersion !== undefined && { ifVersion }) }], head),
+    'kv.put': (params, head) => submit([{ op: 'kv.put', ...params }], head),
+    'kv.puts': async ({ puts }, head) => {
+      const submitted = puts.map(([requestId, key, value]) => submit([{ op: 'kv.put', key, value }], { ...head, requestId }))
+      return answersOf(await Promise.allSettled(submitted), head)
+    },
     'kv.delete': async ({ key, ifVersion }, head) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
       const condition: readonly Op[] = ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
@@ -43,6 +48,18 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
+}
+
+/** If one put may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
+function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestId }: CallHead): ControlVerbs['kv.puts'][1] {
+  return outcomes.map((outcome) => {
+    if (outcome.status === 'fulfilled') return outcome.value
+    const error: unknown = outcome.reason
+    if (!(error instanceof SkeinError)) throw error
+    if (retryClassOf(error) === undefined) return { code: error.code, message: error.message, detail: error.detail }
+    const isNoneWritten = outcomes.every((each) => each.status === 'rejected' && retryClassOf(each.reason) !== 'unknown')
+    throw isNoneWritten ? error : unknownOutcome('kv.puts', requestId, error)
+  })
 }
 
 function opsOf({ key, value, ...lifetime }: WireWrite): readonly Op[] {

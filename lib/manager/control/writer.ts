@@ -17,16 +17,8 @@ export interface Writer {
 
 export function writerOf(store: Store): Writer {
   return {
-    async submit(ops, head) {
-      const outcome = await store.submit(ops, {
-        requestId: head.requestId,
-        by: head.by ?? 'client',
-        who: head.who,
-        deadlineMs: head.deadlineMs,
-        ...(head.signal && { signal: head.signal }),
-      })
-      return outcome.version
-    },
+    submit: (ops, { requestId, by = 'client', who, deadlineMs, signal }) =>
+      store.submit(ops, { requestId, by, who, deadlineMs, signal }).then(({ version }) => version),
     async once(head, act) {
       const outcome = store.view().outcomeOf(head.requestId)
       if (outcome?.ok === false) throw refusalOf(outcome)

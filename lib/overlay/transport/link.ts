@@ -206,7 +206,7 @@ export class Link implements RpcLink {
     return this.#outbox.dropped
   }
 
-  async call(method: string, params: unknown, options?: CallOptions): Promise<unknown> {
+  call(method: string, params: unknown, options?: CallOptions): Promise<unknown> {
     return this.#rpc.call(method, params, options)
   }
 

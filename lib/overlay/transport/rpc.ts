@@ -90,8 +90,8 @@ interface Outgoing {
   readonly itemValuesMax: number
   /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
   readonly result: Deferred<unknown>
-  readonly inlet?: Inlet
-  readonly outlet?: Outlet
+  readonly inlet: Inlet | undefined
+  readonly outlet: Outlet | undefined
   /** Stops timers and listeners. */
   release(): void
 }
@@ -185,9 +185,12 @@ export class Rpc {
     return [...this.#outgoing.values(), ...served].some(({ method }) => !besides.has(method))
   }
 
-  async call(method: string, params: unknown, options: CallOptions = {}): Promise<unknown> {
-    const { result } = this.#begin('call', method, params, { deadlineMs: deadlineDefaultMs, ...options })
-    return result.promise
+  call(method: string, params: unknown, options: CallOptions = {}): Promise<unknown> {
+    try {
+      return this.#begin('call', method, params, { deadlineMs: deadlineDefaultMs, ...options }).result.promise
+    } catch (error) {
+      return Promise.reject(error as Error)
+    }
   }
 
   async *stream(
@@ -330,15 +333,15 @@ export class Rpc {
       channel,
       itemValuesMax,
       result: deferred<unknown>(),
-      ...(mode === 'stream' && { inlet: new Inlet((grantedBytes) => this.#grant(id, grantedBytes)) }),
-      ...(mode === 'up' && { outlet: new Outlet() }),
+      inlet: mode === 'stream' ? new Inlet((grantedBytes) => this.#grant(id, grantedBytes)) : undefined,
+      outlet: mode === 'up' ? new Outlet() : undefined,
       release: () => {
         cancelTimer?.()
         signal?.removeEventListener('abort', onAbort)
       },
     }
     // Streams never await this promise, so prevent an unhandled rejection.
-    outgoing.result.promise.catch(() => undefined)
+    if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
     return outgoing
   }

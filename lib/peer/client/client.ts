@@ -1,6 +1,7 @@
 import { invalidOption, refuseUnknown, sharedOptions } from '../../api/call-options.js'
 import { clusterOver } from '../../api/cluster.js'
 import { LinkCaller } from '../../api/link-caller.js'
+import { PutGatherer } from '../../api/put-gatherer.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { Coordinator } from '../../coordination/index.js'
@@ -30,7 +31,8 @@ export async function connect(
   if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
   const links = new ClientLinks(url)
   const choice = new ManagerChoice(links)
-  const caller = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const caller = new PutGatherer(linked, systemClock)
   const self = { node: `client-${makeId(systemRandom)}` }
   const coordinator = new Coordinator({
     caller,

@@ -2,7 +2,6 @@
 
 import * as v from 'valibot'
 import type { Agent } from '../../agent/index.js'
-import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
 import type { ControlCaller, LogRequest, Verb } from '../../api/control.js'
 import { readParams, readStreamParams, streamVerbs, unknownOutcome, verbs } from '../../api/control.js'
 import type { ProxyRequest } from '../../api/http-control.js'
@@ -19,6 +18,7 @@ import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { authorizeNode, type Identity, mustRenew, outdatedClient } from '../../security/index.js'
 import { installSessionHandlers } from '../session/session-handlers.js'
+import { readEnvelope } from './envelope.js'
 import { read } from './read-parameters.js'
 import { taskHandler } from './task-access.js'
 
@@ -39,14 +39,6 @@ export interface HandlerWorld {
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
 
-const envelopeSchema = v.object({
-  params: v.unknown(),
-  requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
-  deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
-  forwarded: v.boolean(),
-  who: v.optional(v.pipe(v.string(), v.maxLength(128))),
-  by: v.optional(v.pipe(v.string(), v.maxLength(64))),
-})
 const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()) })
 const short = v.pipe(v.string(), v.maxLength(255))
 const agentLogsSchema = v.object({ task: short, request: v.unknown() })
@@ -56,7 +48,15 @@ const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), pie
 const tokenVerbs: ReadonlySet<string> = new Set<Verb>(['invite', 'tokens.rotate'])
 
 /** Frequent writes that a leader proposes at once. Cancelling cannot undo a proposal, so these save the cost of a signal. */
-const briefVerbs = new Set<Verb>(['kv.put', 'kv.delete', 'kv.increment', 'kv.transaction', 'claims.ask', 'claims.drop'])
+const briefVerbs = new Set<Verb>([
+  'kv.put',
+  'kv.puts',
+  'kv.delete',
+  'kv.increment',
+  'kv.transaction',
+  'claims.ask',
+  'claims.drop',
+])
 
 /** Fills `handlers`; called once, before the first link. */
 export function installHandlers(handlers: Map<string, RpcHandler>, world: HandlerWorld): void {
@@ -73,7 +73,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     const isBrief = briefVerbs.has(verb)
     handlers.set(`control.${verb}`, async (value, context) => {
       const { identity, link } = context
-      const { params, requestId, deadlineMs, forwarded, by: said, who: named } = read(envelopeSchema, value)
+      const { params, requestId, deadlineMs, forwarded, by: said, who: named } = readEnvelope(value)
       const by = workerAsking(identity, said)
       const who = verb.startsWith('kv.') ? undefined : requester(identity, link, named)
       const own = world.manager()

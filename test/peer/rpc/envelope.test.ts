@@ -1,0 +1,11 @@
+import t from 'tap'
+import { readEnvelope } from '../../../lib/peer/rpc/envelope.js'
+
+t.test('an envelope of four fields is checked as strictly as any other', async (t) => {
+  const good = { params: {}, requestId: 'r', deadlineMs: 1, forwarded: false }
+  t.same(readEnvelope(good), good)
+  const faults = [{ requestId: '' }, { requestId: 'r'.repeat(129) }, { deadlineMs: 0 }, { deadlineMs: 4e6 }, { forwarded: 1 }]
+  for (const fault of [...faults, { deadlineMs: Number.NaN }, { newer: 1 }])
+    t.throws(() => readEnvelope({ ...good, ...fault }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+  t.throws(() => readEnvelope({ by: 'me', requestId: 'r', deadlineMs: 1, forwarded: false }), { code: 'ERR_SKEIN_BAD_MESSAGE' })
+})
