@@ -53,12 +53,14 @@ async function kvRows(): Promise<readonly Row[]> {
       remote: await putsPerSecond((key, value) => client.kv.put(key, value), load),
       etcd: await putsPerSecond(etcdPut, load),
     })
-    // V8 compiles the hot code meanwhile. Few clients warm up the code that runs once for each batch.
-    for (const clients of [64, 3]) await round({ clients, forMs: 3_000 })
+    // V8 compiles the hot code meanwhile. The code that runs once for each batch needs some ten thousand batches.
+    await round({ clients: 64, forMs: 3_000 })
+    await putsPerSecond((key, value) => client.kv.put(key, value), { clients: 1, forMs: 20_000 })
+    await round({ clients: 1, forMs: 2_000 })
     const rows: Row[] = []
     for (const clients of [1, 16, 64]) {
       const rounds: Awaited<ReturnType<typeof round>>[] = []
-      while (rounds.length < runs) rounds.push(await round({ clients, forMs: 800 }))
+      while (rounds.length < 3 * runs) rounds.push(await round({ clients, forMs: 800 }))
       const rate = (side: 'embedded' | 'remote' | 'etcd'): number => Math.round(median(rounds.map((each) => each[side])))
       rows.push(
         timesRival(`kv puts/s, ${clients} clients in the leader's process`, rate('embedded'), rate('etcd'), 1, 'more'),
