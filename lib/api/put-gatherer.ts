@@ -3,12 +3,15 @@ import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from './control.js'
 import { unknownOutcome } from './control.js'
+import { isInconclusive } from './link-caller.js'
 import { type GatheredPut, gatheredPutsMax } from './state-verbs.js'
 
 /** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. */
 const putBytesMax = 1024
-/** How long puts travel alone after a manager did not know `kv.puts`. It may have been upgraded by then. */
-const aloneMs = 60_000
+/** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
+const underWayMax = 4 * gatheredPutsMax
+/** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
+const askEveryMs = 60_000
 
 interface Waiting {
   readonly put: GatheredPut
@@ -24,7 +27,9 @@ export class PutGatherer implements ControlCaller {
   readonly #clock: Pick<Clock, 'now'>
   /** The puts that followed the first one. Undefined while no put was made in this moment. */
   #group: { readonly deadlineMs: number; readonly puts: Waiting[] } | undefined
-  #aloneUntilMs = Number.NEGATIVE_INFINITY
+  #underWay = 0
+  #isKnown = false
+  #askedMs = Number.NEGATIVE_INFINITY
   readonly stopping?: AbortSignal
 
   constructor(caller: ControlCaller, clock: Pick<Clock, 'now'>) {
@@ -35,9 +40,12 @@ export class PutGatherer implements ControlCaller {
 
   call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
     const put = verb === 'kv.put' ? plainPut(params as ControlVerbs['kv.put'][0], head) : undefined
-    if (put !== undefined && this.#group?.deadlineMs === head.deadlineMs) return this.#add(put) as Promise<ControlVerbs[V][1]>
+    if (put !== undefined && this.#group?.deadlineMs === head.deadlineMs) {
+      if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<ControlVerbs[V][1]>
+      this.#askIfDue(head)
+    }
     this.#flush()
-    if (put !== undefined && this.#clock.now() >= this.#aloneUntilMs) {
+    if (put !== undefined) {
       this.#group = { deadlineMs: head.deadlineMs, puts: [] }
       void Promise.resolve().then(() => this.#flush())
     }
@@ -52,6 +60,16 @@ export class PutGatherer implements ControlCaller {
     return this.#caller.stream(verb, params, signal)
   }
 
+  /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
+  #askIfDue({ requestId, deadlineMs }: CallHead): void {
+    if (this.#isKnown || this.#clock.now() < this.#askedMs + askEveryMs) return
+    this.#askedMs = this.#clock.now()
+    this.#caller.call('kv.puts', { puts: [] }, { requestId, deadlineMs }).then(
+      () => (this.#isKnown = true),
+      () => undefined, // puts go on travelling alone
+    )
+  }
+
   #add([requestId, key, value]: GatheredPut): Promise<unknown> {
     const version = deferred<unknown>()
     // The caller may reuse its buffer for the next put.
@@ -64,12 +82,13 @@ export class PutGatherer implements ControlCaller {
     const { puts, deadlineMs } = this.#group
     this.#group = undefined
     if (puts.length > 1) void this.#sendTogether(puts, deadlineMs)
-    else this.#sendAlone(puts, deadlineMs)
+    else for (const { put, version } of puts) this.#sendAlone(put, deadlineMs).then(version.resolve, version.reject)
   }
 
   /** Never rejects. */
   async #sendTogether(puts: readonly Waiting[], deadlineMs: number): Promise<void> {
-    const beganMs = this.#clock.now()
+    const endMs = this.#clock.now() + deadlineMs
+    this.#underWay += puts.length
     try {
       const head = { requestId: (puts[0] as Waiting).put[0], deadlineMs }
       const answers = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
@@ -79,21 +98,25 @@ export class PutGatherer implements ControlCaller {
         else version.resolve(answer)
       })
     } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) {
-        const isOpen = isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')
-        for (const { put, version } of puts) version.reject(isOpen ? unknownOutcome('kv.put', put[0], error) : error)
-        return
-      }
-      this.#aloneUntilMs = this.#clock.now() + aloneMs
-      this.#sendAlone(puts, Math.max(1, beganMs + deadlineMs - this.#clock.now()))
+      for (const { put, version } of puts) this.#recover(put, error, endMs).then(version.resolve, version.reject)
+    } finally {
+      this.#underWay -= puts.length
     }
   }
 
-  #sendAlone(puts: readonly Waiting[], deadlineMs: number): void {
-    for (const { put, version } of puts) {
-      const [requestId, key, value] = put
-      this.#caller.call('kv.put', { key, value }, { requestId, deadlineMs }).then(version.resolve, version.reject)
-    }
+  /** The outcome of one put whose group failed. */
+  async #recover(put: GatheredPut, error: unknown, endMs: number): Promise<unknown> {
+    if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
+    if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+    // A manager of an earlier release has taken over. Its predecessor may have written the group.
+    this.#isKnown = false
+    return await this.#sendAlone(put, Math.max(1, endMs - this.#clock.now())).catch((later: unknown) => {
+      throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
+    })
+  }
+
+  #sendAlone([requestId, key, value]: GatheredPut, deadlineMs: number): Promise<unknown> {
+    return this.#caller.call('kv.put', { key, value }, { requestId, deadlineMs })
   }
 }
 

@@ -30,6 +30,9 @@ async function manager(faults: Record<string, Error> = {}) {
     return await verbs[verb](readParams(verb, params), head)
   }
   const kv = kvOver(new PutGatherer({ call } as unknown as ControlCaller, clock), clock, undefined)
+  // The first puts that come together make the gatherer ask whether the manager knows the verb.
+  await Promise.allSettled([kv.put('', ''), kv.put('', '')])
+  sent.length = 0
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
   return { kv, putAll, sent, clock, store }
 }
@@ -37,9 +40,9 @@ async function manager(faults: Record<string, Error> = {}) {
 t.test('puts of one moment share a call, and each has its own version or refusal', async (t) => {
   const { putAll, sent } = await manager()
   const refused = { reason: { code: 'ERR_SKEIN_INVALID_OPTION', message: /^key: expected at least one/ } }
-  t.match(await putAll('a', 'b', '', 'c'), [{ value: 1 }, { value: 2 }, refused, { value: 4 }])
+  t.match(await putAll('a', 'b', '', 'c'), [{ value: 3 }, { value: 4 }, refused, { value: 6 }])
   t.same(sent, ['kv.put', 'kv.puts'])
-  t.match(await putAll('c'), [{ value: 4 }], 'a retry alone finds the outcome of a gathered put')
+  t.match(await putAll('c'), [{ value: 6 }], 'a retry alone finds the outcome of a gathered put')
 })
 
 t.test('calls keep their order, and a reused buffer keeps each value', async (t) => {
@@ -66,28 +69,42 @@ t.test('a put that is large, conditional, abortable or in a hurry travels alone'
 t.test('any number of puts is cut into calls that a manager accepts', async (t) => {
   const { kv, sent } = await manager()
   const versions = await Promise.all(Array.from({ length: 1_000 }, (_, at) => kv.put(`k${at}`, 'v')))
-  t.ok(versions.every((version, at) => version === at + 1))
+  t.ok(versions.every((version, at) => version === at + 3))
   t.equal(sent.length, 8)
+  sent.length = 0
+  await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
+  t.equal(sent.filter((verb) => verb === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
 })
 
 t.test('a call that was written in part is never reported as refused', async (t) => {
   const partly = await (await manager({ 'id c': busy })).putAll('a', 'b', 'c')
   const unknown = (requestId: string) => ({ reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId } } })
-  t.match(partly, [{ value: 1 }, unknown('id b'), unknown('id c')])
+  t.match(partly, [{ value: 3 }, unknown('id b'), unknown('id c')])
   const none = await (await manager({ 'id b': busy, 'id c': busy })).putAll('a', 'b', 'c')
-  t.match(none, [{ value: 1 }, { reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
+  t.match(none, [{ value: 3 }, { reason: { code: 'ERR_SKEIN_BUSY' } }, { reason: { code: 'ERR_SKEIN_BUSY' } }])
 })
 
-t.test('a manager of an earlier release gets each put alone, and is asked again after a minute', async (t) => {
-  const old = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
-  const { putAll, sent, clock } = await manager({ 'kv.puts': old })
-  t.match(await putAll('a', 'b', 'c'), [{ value: 1 }, { value: 2 }, { value: 3 }])
-  sent.length = 0
-  await putAll('d', 'e', 'f')
-  t.same(sent, ['kv.put', 'kv.put', 'kv.put'])
+const old = new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'control.kv.puts' })
+
+t.test('a manager of an earlier release gets each put alone and in order, and is asked again after a minute', async (t) => {
+  const faults: Record<string, Error> = { 'kv.puts': old }
+  const { kv, putAll, sent, clock, store } = await manager(faults)
+  await Promise.all([putAll('a', 'b', 'c'), kv.delete('c')])
+  t.same(sent.splice(0), ['kv.put', 'kv.put', 'kv.put', 'kv.delete'])
+  t.equal(store.view().key('c'), undefined)
+  delete faults['kv.puts']
   clock.advance(60_000)
+  await putAll('d', 'e', 'f')
+  sent.length = 0
   await putAll('g', 'h', 'i')
-  t.ok(sent.includes('kv.puts'))
+  t.same(sent, ['kv.put', 'kv.puts'])
+})
+
+t.test('when such a manager takes over, the puts are sent alone, and a refusal leaves their outcome open', async (t) => {
+  const faults: Record<string, Error> = { 'id c': busy }
+  const { putAll } = await manager(faults)
+  faults['kv.puts'] = old
+  t.match(await putAll('a', 'b', 'c'), [{ value: 3 }, { value: 4 }, { reason: { code: 'ERR_SKEIN_OUTCOME_UNKNOWN' } }])
 })
 
 t.test('a malformed group is refused', async (t) => {

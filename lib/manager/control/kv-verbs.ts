@@ -34,7 +34,9 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
     },
     'kv.put': (params, head) => submit([{ op: 'kv.put', ...params }], head),
     'kv.puts': async ({ puts }, head) => {
-      const submitted = puts.map(([requestId, key, value]) => submit([{ op: 'kv.put', key, value }], { ...head, requestId }))
+      // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
+      const { signal: _, ...shared } = head
+      const submitted = puts.map(([requestId, key, value]) => submit([{ op: 'kv.put', key, value }], { ...shared, requestId }))
       return answersOf(await Promise.allSettled(submitted), head)
     },
     'kv.delete': async ({ key, ifVersion }, head) => {

@@ -3,35 +3,42 @@
  * manager answers, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
  */
 import { once, setMaxListeners } from 'node:events'
-import { streamVerbs, verbs } from '../../api/control.js'
+import { readVerbs, streamVerbs, unknownOutcome, type Verb, verbs } from '../../api/control.js'
+import { isInconclusive } from '../../api/link-caller.js'
 import { SkeinError } from '../../base/errors.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
+import { readEnvelope } from '../rpc/envelope.js'
 
 type Context = Parameters<RpcHandler>[1]
 
 /** Wraps the control handlers until `opened` aborts. Then each unanswered call runs again, under the same request id. */
 export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: AbortSignal): void {
   setMaxListeners(0, opened)
-  const wrap = (method: string, early: typeof earlyCall | typeof earlyStream): void => {
+  const wrap = (method: string, early: (run: Run, context: Context, value: unknown) => ReturnType<RpcHandler>): void => {
     const handler = handlers.get(method) as RpcHandler
-    handlers.set(method, (value, context) => early((each) => handler(value, each), context, opened))
+    handlers.set(method, (value, context) => early((each) => handler(value, each), context, value))
     opened.addEventListener('abort', () => handlers.set(method, handler), { once: true })
   }
-  for (const verb of verbs) wrap(`control.${verb}`, earlyCall)
-  for (const verb of streamVerbs) wrap(`control.${verb}`, earlyStream)
+  for (const verb of verbs) wrap(`control.${verb}`, (run, context, value) => earlyCall(run, context, opened, verb, value))
+  for (const verb of streamVerbs) wrap(`control.${verb}`, (run, context) => earlyStream(run, context, opened))
   wrap('join.credential', refuseEarly)
 }
 
 type Run = (context: Context) => ReturnType<RpcHandler>
 
-async function earlyCall(run: Run, context: Context, opened: AbortSignal): Promise<unknown> {
+async function earlyCall(run: Run, context: Context, opened: AbortSignal, verb: Verb, envelope: unknown): Promise<unknown> {
   await heldBack(context, opened)
   if (opened.aborted) return await run(context)
   try {
     return await run(endedBy(context, opened))
   } catch (error) {
     if (!opened.aborted || context.signal.aborted) throw error
+  }
+  try {
     return await run(context)
+  } catch (error) {
+    // The first run may have reached a leader.
+    throw readVerbs.has(verb) || !isInconclusive(error) ? error : unknownOutcome(verb, readEnvelope(envelope).requestId, error)
   }
 }
 

@@ -3,7 +3,10 @@ import { connect } from '../../../lib/peer/client/client.js'
 
 t.test('connect names a missing URL and a logger that is not one', async (t) => {
   await t.rejects(connect(undefined as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'url' } })
-  await t.rejects(connect('no join string', { logger: {} as never }), { detail: { option: 'logger' } })
+  await t.rejects(connect('no join string', { logger: {} as never }), {
+    code: 'ERR_SKEIN_INVALID_OPTION',
+    detail: { option: 'logger' },
+  })
   await t.rejects(connect('no join string', { logger: console }), { code: 'ERR_SKEIN_BAD_JOIN_STRING' })
 })
 

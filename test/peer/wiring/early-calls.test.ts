@@ -1,5 +1,7 @@
+import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
 import type { RpcHandler } from '../../../lib/overlay/transport/index.js'
 import { repeatEarlyCalls } from '../../../lib/peer/wiring/early-calls.js'
 
@@ -25,4 +27,19 @@ t.test("a starting manager relays a client's calls, holds those of a manager, an
   opened.abort()
   t.same(await held, ['answered', 'answered'])
   t.equal(await call('join.credential', 'newcomer'), 'answered')
+})
+
+t.test('a write whose relay was cut short is not reported as refused', async (t) => {
+  const opened = new AbortController()
+  const put: RpcHandler = async (_value, { signal }) => {
+    if (!opened.signal.aborted) await once(signal, 'abort')
+    throw new SkeinError('ERR_SKEIN_NO_QUORUM', 'no leader', { voters: 3, reachable: 1 })
+  }
+  const handlers = new Map([['control.kv.put', put]])
+  repeatEarlyCalls(handlers, opened.signal)
+  const context = { identity: { role: 'operator' }, signal: new AbortController().signal }
+  const call = handlers.get('control.kv.put')?.({ params: {}, requestId: 'r', deadlineMs: 1, forwarded: false }, context as never)
+  await setImmediate()
+  opened.abort()
+  await t.rejects(call as Promise<void>, { code: 'ERR_SKEIN_OUTCOME_UNKNOWN', detail: { requestId: 'r' } })
 })
