@@ -47,10 +47,13 @@ const holdMs = 3
  * longer time delays a commit more when a member of the quorum stalls.
  */
 const stragglerHoldMs = 10
+/** This many entries are worth a frame and a sync. Under heavy load nothing is held, so any follower can cover another's pause. */
+const worthEntries = 16
 
 /** The messages that wait for one peer. */
 interface Waiting {
   readonly messages: Message[]
+  entries: number
   /** Undefined until the messages are held. */
   cancelHold: (() => void) | undefined
   isDue: boolean
@@ -75,9 +78,11 @@ export class RaftOutbox {
   }
 
   push(message: Message): void {
-    const waiting = this.#waiting.get(message.to)
-    if (waiting === undefined) this.#waiting.set(message.to, { messages: [message], cancelHold: undefined, isDue: false })
-    else waiting.messages.push(message)
+    const waiting = this.#waiting.get(message.to) ?? { messages: [], entries: 0, cancelHold: undefined, isDue: false }
+    waiting.messages.push(message)
+    waiting.entries += message.entries.length
+    waiting.isDue ||= waiting.entries >= worthEntries
+    this.#waiting.set(message.to, waiting)
   }
 
   /** Sends the queued messages, but holds appends that no commit needs for a moment. */

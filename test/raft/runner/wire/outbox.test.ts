@@ -57,6 +57,11 @@ t.test('a follower that the quorum does not need gets several entries in one fra
   }
   clock.advance(10)
   t.same(exchange(3), [4])
+  for (let count = 0; count < 16; count++) {
+    write()
+    exchange(2)
+  }
+  t.same(exchange(3), [16], 'enough entries do not wait for the clock')
 })
 
 t.test('a straggler takes the place of a follower that stalls, after one hold', async (t) => {
