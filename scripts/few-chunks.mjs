@@ -7,6 +7,7 @@ import { relative, resolve } from 'node:path'
 const deciding = [
   'lib/cli/run.ts',
   'lib/cli/system.ts',
+  'lib/cli/all-commands.ts',
   'lib/peer/peer.ts',
   'lib/peer/manager-part.ts',
   'lib/peer/client/client.ts',

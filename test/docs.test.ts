@@ -50,7 +50,7 @@ t.test('every JavaScript block parses', async (t) => {
 })
 
 t.test('every skein command in a shell block exists, and so do its long flags', async (t) => {
-  const program = buildProgram(fakeWorld(), () => undefined)
+  const program = await buildProgram(fakeWorld(), () => undefined)
   const flagsOf = (command: Command) => command.options.map(({ long }) => long)
   let count = 0
   for (const path of documents) {

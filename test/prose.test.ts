@@ -38,10 +38,7 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
     const own = command.commands.filter((each) => each.name() !== 'help')
     return own.length === 0 ? [before] : own.flatMap((each) => names(each, `${before} ${each.name()}`))
   }
-  const there = names(
-    buildProgram(fakeWorld(), () => undefined),
-    'skein',
-  )
+  const there = names(await buildProgram(fakeWorld(), () => undefined), 'skein')
   const documented = [...page('cli').matchAll(/^\| `(skein(?: [a-z]+)+)/gm)].map(([, command]) => command as string)
   t.strictSame(documented.sort(), there.sort())
   const codes = [...page('cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))

@@ -29,10 +29,11 @@ export async function runCli(argv: readonly string[], world: CliWorld): Promise<
 
 async function runCommand(argv: readonly string[], world: CliWorld, isUnread: () => boolean): Promise<number> {
   let code: number = exitCodes.done
-  const program = buildProgram(world, (given) => {
+  const finish = (given: number): void => {
     code = given
-  })
+  }
   try {
+    const program = await buildProgram(world, finish, argv[0])
     await program.parseAsync(argv, { from: 'user' })
     return code
   } catch (thrown) {

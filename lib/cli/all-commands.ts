@@ -1,0 +1,67 @@
+import { type Command, Option } from 'commander'
+import { actIn } from './command.js'
+import { addBackupCommands } from './commands/backup.js'
+import { addClusterCommands } from './commands/cluster.js'
+import { addDashboardCommand } from './commands/dashboard.js'
+import { addDemoCommand } from './commands/demo.js'
+import { addDoctorCommand } from './commands/doctor.js'
+import { addDutyCommands } from './commands/duty.js'
+import { addEventsCommand } from './commands/events.js'
+import { addWhyCommand } from './commands/http.js'
+import { addKvCommands } from './commands/kv.js'
+import { addLabCommand } from './commands/lab.js'
+import { addLevelCommands } from './commands/level.js'
+import { addNetworkCommands } from './commands/network.js'
+import { addNodeCommands } from './commands/node.js'
+import { addPayloadCommands } from './commands/payload.js'
+import { addRaftCommands } from './commands/raft.js'
+import { addRegistryCommands } from './commands/registry.js'
+import { addRolloutCommands } from './commands/rollout.js'
+import { addSecurityCommands } from './commands/security.js'
+import { addServiceCommands } from './commands/service.js'
+import { addStackCommands } from './commands/stack.js'
+import { addTaskCommands } from './commands/task.js'
+import { addUpCommand } from './commands/up.js'
+import { addVolumeCommands } from './commands/volume.js'
+import type { CliWorld } from './world.js'
+
+/** In the order of the help text. */
+export function addAllCommands(program: Command, world: CliWorld, finish: (code: number) => void): void {
+  const act = actIn(world, finish)
+  addDemoCommand(program, world, finish)
+  addLabCommand(program, world, finish)
+  addUpCommand(program, world, finish)
+  addClusterCommands(program, act)
+  addLevelCommands(program, act)
+  addDoctorCommand(program, act)
+  addNodeCommands(program, act)
+  addServiceCommands(program, act, world)
+  addRolloutCommands(program, act)
+  addStackCommands(program, act)
+  addTaskCommands(program, act)
+  addEventsCommand(program, act)
+  addDashboardCommand(program, act)
+  addKvCommands(program, act)
+  addPayloadCommands(program, act)
+  addNetworkCommands(program, act)
+  addDutyCommands(program, act)
+  addWhyCommand(program, act)
+  addVolumeCommands(program, act)
+  addRegistryCommands(program, act)
+  addSecurityCommands(program, act)
+  addBackupCommands(program, act)
+  addRaftCommands(program, act)
+  // Docker's longer names of the two most typed commands, and its spelling of a flag.
+  for (const noun of program.commands)
+    for (const command of noun.commands) {
+      if (command.name() === 'ls') command.alias('list')
+      if (command.name() === 'rm') command.alias('remove')
+      if (command.options.some(({ long }) => long === '--detach')) acceptDetachValues(command)
+    }
+}
+
+/** Scripts written for Swarm say `--detach=false` to wait. commander gives a switch no value, so each spelling is a switch. */
+function acceptDetachValues(command: Command): void {
+  command.addOption(new Option('--detach=false').hideHelp())
+  command.addOption(new Option('--detach=true').hideHelp().implies({ detach: true }))
+}
