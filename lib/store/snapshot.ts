@@ -3,6 +3,7 @@
  * the row count. The stream is cut into chunks of at most `snapshotChunkBytes`, regardless of frame boundaries.
  */
 
+import { setImmediate } from 'node:timers/promises'
 import { SkeinError } from '../base/errors.js'
 import { decode, encode } from '../wire/codec.js'
 import { anything, array, natural, read, string } from '../wire/decode.js'
@@ -18,19 +19,38 @@ const formatVersion = 1
 /** Large enough for the largest value of a key plus its framing. */
 const frameBytesMax = 4 * 1024 * 1024
 const lengthBytes = 4
+/** A chunk can hold ten thousand small rows. This many take a millisecond or two. */
+const rowsPerTurn = 500
 
 /** A snapshot of the tables at the time of the call. Rows are immutable, so chunks can be encoded lazily. */
 export function snapshotChunks(tables: Tables): Iterable<Uint8Array> {
-  return chunksOf(tables.rows(), tables.version)
+  return withoutPauses(chunksOf(tables.rows(), tables.version))
 }
 
-function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array> {
+/** Like `snapshotChunks`, but yields to the event loop every few milliseconds. */
+export function snapshotInTurns(tables: Tables): AsyncIterable<Uint8Array> {
+  return inTurns(chunksOf(tables.rows(), tables.version))
+}
+
+function* withoutPauses(steps: Iterable<Uint8Array | undefined>): Generator<Uint8Array> {
+  for (const chunk of steps) if (chunk !== undefined) yield chunk
+}
+
+async function* inTurns(steps: Iterable<Uint8Array | undefined>): AsyncGenerator<Uint8Array> {
+  for (const chunk of steps) {
+    if (chunk !== undefined) yield chunk
+    await setImmediate()
+  }
+}
+
+/** Yields undefined where the caller may pause. */
+function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array | undefined> {
   const writer = new FrameWriter()
   let count = 0
   writer.add(encode([format, formatVersion, version]))
   for (const row of rows) {
     writer.addRow(row)
-    count++
+    if (++count % rowsPerTurn === 0) yield undefined
     while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
   writer.add(encode(['end', count]))

@@ -1,5 +1,4 @@
 /** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
-import { setImmediate } from 'node:timers/promises'
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
@@ -17,7 +16,7 @@ import { decide } from './decide.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import type { Row } from './rows.js'
-import { snapshotChunks, tablesFromChunks } from './snapshot.js'
+import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
 import type { View } from './view.js'
 import { Watchers, type WatchOptions } from './watch.js'
@@ -138,7 +137,7 @@ export class Store implements AsyncDisposable {
 
   /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
   snapshot(): AsyncIterable<Uint8Array> {
-    return paced(snapshotChunks(this.#tables))
+    return snapshotInTurns(this.#tables)
   }
 
   /**
@@ -262,12 +261,5 @@ function decoded(data: Uint8Array): StoreCommand | Extract<Outcome, { ok: false 
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     return { ok: false, code: error.code, message: error.message, detail: error.detail }
-  }
-}
-
-async function* paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for (const chunk of chunks) {
-    yield chunk
-    await setImmediate()
   }
 }
