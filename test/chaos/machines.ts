@@ -12,7 +12,7 @@ import type { LogLimits, OwnTables } from './own-tables.js'
 import type { Order, Ready, Word } from './peer-process.js'
 import type { ClockJump } from './shiftable-clock.js'
 
-const peerFile = fileURLToPath(new URL('./peer-process.js', import.meta.url))
+const peerFile = fileURLToPath(new URL('./peer-process.bundle.js', import.meta.url))
 const janitorFile = fileURLToPath(new URL('./janitor.js', import.meta.url))
 const firstReadyMs = 60_000
 const fullRestartMs = 1_000
