@@ -1,5 +1,5 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
-// Importing thirty files instead of hundreds halves the cost of a start.
+// Importing fifty files instead of hundreds halves the cost of a start.
 // Also bundles the programs that benchmarks start by the hundred.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
