@@ -6,25 +6,22 @@ import { WebSocket, WebSocketServer } from 'ws'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
-import { bindingBytes, type Credentials, strangersContext, tlsOptions } from '../../security/index.js'
+import { type Credentials, strangersContext, tlsOptions } from '../../security/index.js'
 import { frameMaxBytes } from '../../wire/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly } from './lateness.js'
 import {
   type Connection,
-  type ConnectionEnd,
-  type ConnectionUser,
   type Diversion,
   type Listener,
   strange,
   type Transport,
 } from './transport.js'
+import { WsConnection } from './ws-connection.js'
 import { foreignZone } from './zones.js'
 
 /** Sub-protocol both ends must name; what the frames inside mean is agreed by the handshake. */
 export const subprotocol = 'skein.v1'
-/** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */
-const bindingLabel = 'EXPORTER-Channel-Binding'
 
 export interface WsTransportOptions {
   readonly clock: Clock
@@ -82,7 +79,7 @@ export class WsTransport implements Transport {
       socket.once('open', () => {
         signal.removeEventListener('abort', onAbort)
         socket.off('error', onError)
-        resolve(new WsConnection(socket, tls, target))
+        resolve(new WsConnection(socket, tls, target, 'dialler'))
       })
       // This listener stays after an abort: terminating a socket that is still connecting reports an error once more.
       const onError = (cause: Error): void => {
@@ -234,85 +231,13 @@ class WsListener implements Listener {
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
       this.#settle(socket)
       const { remoteAddress = 'unknown', remotePort = 0 } = request.socket
-      this.#accept(new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort })))
+      this.#accept(new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort }), 'acceptor'))
     })
   }
 
   #settle(socket: Duplex): boolean {
     this.#upgrading.get(socket)?.end()
     return this.#upgrading.delete(socket)
-  }
-}
-
-class WsConnection implements Connection {
-  readonly remote: string
-  readonly certificate: Uint8Array | undefined
-  readonly shown: Uint8Array | undefined
-  readonly binding: Uint8Array
-  readonly #socket: WebSocket
-  readonly #tls: TLSSocket
-  #user: ConnectionUser | undefined
-  #end: ConnectionEnd | undefined
-  #fault: Error | undefined
-
-  constructor(socket: WebSocket, tls: TLSSocket, remote: string) {
-    this.remote = remote
-    this.certificate = tls.getPeerX509Certificate()?.raw
-    this.shown = tls.getX509Certificate()?.raw
-    this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
-    this.#socket = socket
-    this.#tls = tls
-    // Pause until `open` supplies a receiver.
-    socket.pause()
-    socket.on('message', (data) => this.#user?.message(data as Buffer))
-    socket.on('error', (error) => {
-      this.#fault = error
-    })
-    socket.once('close', (code, reason) => this.#closed(code, reason.toString()))
-  }
-
-  get bufferedBytes(): number {
-    return this.#socket.bufferedAmount
-  }
-
-  open(user: ConnectionUser): void {
-    this.#user = user
-    const ended = this.#end
-    if (ended === undefined) this.#socket.resume()
-    else queueMicrotask(() => user.closed(ended))
-  }
-
-  send(message: Uint8Array): void {
-    this.#socket.send(message, { binary: true }, () => {
-      // A send error is followed by `close`, which reports it.
-      if (this.#end === undefined) this.#user?.drained()
-    })
-  }
-
-  cork(): void {
-    if (this.#tls.writableCorked > 0) return
-    this.#tls.cork()
-    process.nextTick(() => this.#tls.uncork())
-  }
-
-  close(reason: string): void {
-    // A paused socket would never read the other end's close frame.
-    this.#socket.resume()
-    this.#socket.close(1000, shortened(reason))
-  }
-
-  destroy(): void {
-    this.#tls.uncork()
-    this.#socket.terminate()
-  }
-
-  #closed(code: number, reason: string): void {
-    // 1006: the socket ended without a close frame (RFC 6455 §7.4.1).
-    this.#end = {
-      evidence: code === 1006 ? 'reset' : 'closed',
-      reason: reason || (this.#fault === undefined ? '' : messageOf(this.#fault)),
-    }
-    this.#user?.closed(this.#end)
   }
 }
 
@@ -326,19 +251,6 @@ function connectNamed(options: ConnectionOptions & { readonly host: string }, se
   const socket = connect(options) as TLSSocket & { setServername(name: string): void }
   socket.setServername(servername)
   return socket
-}
-
-/** The longest reason in a close frame (RFC 6455 §5.5). Counted in bytes, as a reason may quote non-ASCII text from the peer. */
-const reasonMaxBytes = 123
-
-function shortened(reason: string): string {
-  const bytes = Buffer.from(reason)
-  if (bytes.length <= reasonMaxBytes) return reason
-  // A character cut in half is read as a replacement character, which is longer.
-  return bytes
-    .subarray(0, reasonMaxBytes)
-    .toString()
-    .replace(/\uFFFD+$/, '')
 }
 
 function unreachable(address: string, cause: Error): SkeinError {

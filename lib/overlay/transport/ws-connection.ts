@@ -1,0 +1,126 @@
+import type { TLSSocket } from 'node:tls'
+import type { WebSocket } from 'ws'
+import { messageOf } from '../../base/errors.js'
+import { bindingBytes, type LinkSide } from '../../security/index.js'
+import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
+
+/** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */
+const bindingLabel = 'EXPORTER-Channel-Binding'
+/** `ws` writes a frame's head and its payload as two chunks. Up to this size, copying both into one chunk costs less. */
+const smallBytesMax = 2048
+
+/** An upgraded socket. `ws` reads it, and writes all but small messages. */
+export class WsConnection implements Connection {
+  readonly remote: string
+  readonly certificate: Uint8Array | undefined
+  readonly shown: Uint8Array | undefined
+  readonly binding: Uint8Array
+  readonly #socket: WebSocket
+  readonly #tls: TLSSocket
+  readonly #side: LinkSide
+  #user: ConnectionUser | undefined
+  #end: ConnectionEnd | undefined
+  #fault: Error | undefined
+  /** Calls of `cork` in this tick. */
+  #corks = 0
+  #wasBurst = false
+
+  constructor(socket: WebSocket, tls: TLSSocket, remote: string, side: LinkSide) {
+    this.remote = remote
+    this.certificate = tls.getPeerX509Certificate()?.raw
+    this.shown = tls.getX509Certificate()?.raw
+    this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
+    this.#socket = socket
+    this.#tls = tls
+    this.#side = side
+    // Pause until `open` supplies a receiver.
+    socket.pause()
+    socket.on('message', (data) => this.#user?.message(data as Buffer))
+    socket.on('error', (error) => {
+      this.#fault = error
+    })
+    socket.once('close', (code, reason) => this.#closed(code, reason.toString()))
+  }
+
+  get bufferedBytes(): number {
+    return this.#socket.bufferedAmount
+  }
+
+  open(user: ConnectionUser): void {
+    this.#user = user
+    const ended = this.#end
+    if (ended === undefined) this.#socket.resume()
+    else queueMicrotask(() => user.closed(ended))
+  }
+
+  send(message: Uint8Array): void {
+    // Without compression `ws` queues nothing, so both ways keep their order.
+    if (message.length <= smallBytesMax && this.#socket.readyState === this.#socket.OPEN)
+      this.#tls.write(binaryFrame(message, this.#side), this.#written)
+    else this.#socket.send(message, { binary: true }, this.#written)
+  }
+
+  /** A send error is followed by `close`, which reports it. */
+  readonly #written = (): void => {
+    if (this.#end === undefined) this.#user?.drained()
+  }
+
+  cork(): void {
+    if (this.#corks++ === 0) process.nextTick(this.#uncork)
+    // A lone message leaves at once, so that the other end works while this tick ends. The last tick predicts whether it is alone.
+    if ((this.#wasBurst || this.#corks > 1) && this.#tls.writableCorked === 0) this.#tls.cork()
+  }
+
+  readonly #uncork = (): void => {
+    this.#wasBurst = this.#corks > 1
+    this.#corks = 0
+    this.#tls.uncork()
+  }
+
+  close(reason: string): void {
+    // A paused socket would never read the other end's close frame.
+    this.#socket.resume()
+    this.#socket.close(1000, shortened(reason))
+  }
+
+  destroy(): void {
+    this.#tls.uncork()
+    this.#socket.terminate()
+  }
+
+  #closed(code: number, reason: string): void {
+    // 1006: the socket ended without a close frame (RFC 6455 §7.4.1).
+    this.#end = {
+      evidence: code === 1006 ? 'reset' : 'closed',
+      reason: reason || (this.#fault === undefined ? '' : messageOf(this.#fault)),
+    }
+    this.#user?.closed(this.#end)
+  }
+}
+
+/** A final binary frame of less than 64 KiB (RFC 6455 §5.2). A dialler's mask is zero: see `WsTransport.dial`. */
+function binaryFrame(message: Uint8Array, side: LinkSide): Buffer {
+  const isShort = message.length < 126
+  const lengthEnd = isShort ? 2 : 4
+  const start = side === 'dialler' ? lengthEnd + 4 : lengthEnd
+  const frame = Buffer.allocUnsafe(start + message.length)
+  frame[0] = 0x82
+  frame[1] = (side === 'dialler' ? 0x80 : 0) | (isShort ? message.length : 126)
+  if (!isShort) frame.writeUInt16BE(message.length, 2)
+  for (let at = lengthEnd; at < start; at++) frame[at] = 0
+  frame.set(message, start)
+  return frame
+}
+
+/** The longest reason in a close frame (RFC 6455 §5.5). Counted in bytes, as a reason may quote non-ASCII text from the peer. */
+const reasonMaxBytes = 123
+
+function shortened(reason: string): string {
+  const bytes = Buffer.from(reason)
+  if (bytes.length <= reasonMaxBytes) return reason
+  // A character cut in half is read as a replacement character, which is longer.
+  return bytes
+    .subarray(0, reasonMaxBytes)
+    .toString()
+    .replace(/\uFFFD+$/, '')
+}
