@@ -1,6 +1,7 @@
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
+import { type Logger, silentLogger } from '../base/logger.js'
 import { retry } from '../base/retry.js'
 import type { LogOptions } from '../drivers/driver.js'
 import { holdMsMax } from '../model/http-route.js'
@@ -8,7 +9,7 @@ import { checkPayload, type PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
 import { backup } from './backup.js'
-import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
+import { headOf, refuseBareNumber, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
 import { requestDrain } from './drain.js'
@@ -18,6 +19,7 @@ import { follow } from './follow.js'
 import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
 import { kvOver, type ProcessLease } from './kv.js'
+import { OptionWarnings } from './option-warnings.js'
 import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
 import { topicsOver } from './topics/topics.js'
@@ -39,7 +41,15 @@ import { addressesOf, targetOf } from './url-target.js'
 const updateTriesMax = 10
 
 /** Builds the public `Cluster` object on top of a `ControlCaller`. */
-export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: ProcessLease): Omit<Cluster, keyof Coordination> {
+export function clusterOver(
+  caller: ControlCaller,
+  clock: Clock,
+  processLease?: ProcessLease,
+  logger: Pick<Logger, 'warn'> = silentLogger,
+): Omit<Cluster, keyof Coordination> {
+  const warnings = new OptionWarnings(logger)
+  const checkWait = (name: string, o: WaitingCall | undefined): void =>
+    warnings.flag(name, 'wait', o?.wait, 'the call does not wait')
   // Parameters are validated here too, because a manager's local calls skip the validation on links. The function is async so
   // that invalid input rejects instead of throwing.
   const call = async <V extends Verb>(
@@ -50,7 +60,8 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     { own = [], name = verb }: { readonly own?: readonly string[]; readonly name?: string } = {},
   ): Promise<ControlVerbs[V][1]> => {
     const head = headOf(name, o, own)
-    return await caller.call(verb, readParams(verb, params), head)
+    if (own.includes('wait')) checkWait(name, o)
+    return await caller.call(verb, readParams(verb, params, name), head)
   }
   /** Runs `act`. With `wait`, also waits for the goal during the rest of the deadline. */
   const done = async <T>(
@@ -76,9 +87,15 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     const service = await done(o, act, ({ id, specVersion }) => ({ type: 'converged', service: id, specVersion }))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
   }
-  const logs = (name: string, which: Pick<LogRequest, 'service' | 'task'>, o: LogOptions | undefined) => {
+  const logs = (
+    name: string,
+    which: Pick<LogRequest, 'service' | 'task'>,
+    o: LogOptions | undefined,
+    extra: readonly unknown[],
+  ) => {
+    warnings.bareNumber(name, o, 'tail', extra)
     refuseUnknown(name, o, ['follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
-    return caller.stream('logs', readStreamParams('logs', logRequest(which, o)), o?.signal)
+    return caller.stream('logs', readStreamParams('logs', logRequest(which, o), name), o?.signal)
   }
   const services: Services = {
     create: (spec, o) => changed(o, () => call('services.create', { spec }, o, waiting)),
@@ -99,11 +116,15 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
     replace: (ref, spec, version, o) => changed(o, () => call('services.replace', { ref, spec, version }, o, waiting)),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting)),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting)),
-    hold: (ref, o) => call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' }),
+    async hold(ref, o) {
+      refuseBareNumber('services.hold', o, 'forMs')
+      return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
+    },
     release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
       changed(o, async () => {
         headOf('services.update', o, waiting.own)
+        checkWait('services.update', o)
         const attempt = async (): Promise<Service> => {
           const { spec, version, id } = await services.get(ref, withoutRequestId(o))
           // Each attempt is a different write, so it gets a fresh request id.
@@ -115,6 +136,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       }),
     rollback: (ref, o) =>
       changed(o, () => {
+        refuseBareNumber('services.rollback', o, 'to')
         const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
         return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
       }),
@@ -128,11 +150,12 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       (await call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })).items,
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
-    converge(ref, o = {}) {
+    converge(ref, o = {}, ...extra) {
+      warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
       refuseUnknown('services.converge', o, followOptions, sharedOptions)
       return converge(caller, clock, ref, o)
     },
-    logs: (ref, o) => logs('services.logs', { service: ref }, o),
+    logs: (ref, o, ...extra) => logs('services.logs', { service: ref }, o, extra),
     endpoints: (ref, o) => call('services.endpoints', { ref }, o),
   }
   return {
@@ -149,13 +172,15 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
         return { items, version, stale }
       },
       why: (ref, o) => call('tasks.why', { ref }, o),
-      logs: (ref, o) => logs('tasks.logs', { task: ref }, o),
+      logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
       ...taskAccess(caller),
     },
     nodes: {
       get: (ref, o) => call('nodes.get', { ref }, o),
       list: (o) => call('nodes.list', {}, o),
-      async drain(ref, o) {
+      async drain(ref, o, ...extra) {
+        warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
+        checkWait('nodes.drain', o)
         const drain = (): Promise<Node> => requestDrain(caller, ref, o)
         const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
         return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
@@ -199,10 +224,11 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
       remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
     },
-    kv: kvOver(caller, clock, processLease),
+    kv: kvOver(caller, clock, warnings, processLease),
     ...topicsOver(caller, clock),
     events: (o) => events(caller, clock, o),
     watch(o: WatchOptions = {}) {
+      warnings.bareNumber('watch', o, 'since')
       refuseUnknown('watch', o, ['kinds', 'since', 'signal'], sharedOptions)
       const { kinds, since, signal } = o
       return caller.stream(
@@ -212,6 +238,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
       )
     },
     follow(goals, o) {
+      warnings.bareNumber('follow', o, 'timeoutMs')
       refuseUnknown('follow', o, followOptions)
       for (const goal of goals) refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion'])
       return follow(caller, clock, goals, o)
@@ -223,7 +250,7 @@ export function clusterOver(caller: ControlCaller, clock: Clock, processLease?: 
         name: 'why',
       })
     },
-    clusterStatus: (o) => call('status', {}, o),
+    clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),
     tokens: { rotate: (role, o) => call('tokens.rotate', { role }, o) },
     ca: { show: (o) => call('ca.show', {}, o), rotate: (o) => call('ca.rotate', {}, o) },

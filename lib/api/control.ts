@@ -328,12 +328,13 @@ export const streamVerbs = Object.keys(streamSchemas) as readonly StreamVerb[]
 
 /**
  * Validates a verb's untrusted parameters.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming verb, path and what was expected
+ * @param call the public name of the call, if that differs from the verb
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming call, path and what was expected
  */
-export function readParams<V extends Verb>(verb: V, params: unknown): ControlVerbs[V][0] {
+export function readParams<V extends Verb>(verb: V, params: unknown, call: string = verb): ControlVerbs[V][0] {
   if (verb === 'kv.put' && isPlainPut(params)) return params as ControlVerbs[V][0]
-  refuseTooMany(verb, params)
-  return read(verb, verbSchemas[verb], params) as ControlVerbs[V][0]
+  refuseTooMany(call, params)
+  return read(call, verbSchemas[verb], params) as ControlVerbs[V][0]
 }
 
 /** The most frequent request needs no schema: a key of whole characters, a value, and nothing else. */
@@ -344,8 +345,8 @@ function isPlainPut(params: unknown): boolean {
 }
 
 /** Validates a stream verb's untrusted parameters. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function readStreamParams<V extends StreamVerb>(verb: V, params: unknown): ControlStreams[V][0] {
-  return read(verb, streamSchemas[verb], params) as ControlStreams[V][0]
+export function readStreamParams<V extends StreamVerb>(verb: V, params: unknown, call: string = verb): ControlStreams[V][0] {
+  return read(call, streamSchemas[verb], params) as ControlStreams[V][0]
 }
 
 /**
@@ -355,10 +356,10 @@ export function readStreamParams<V extends StreamVerb>(verb: V, params: unknown)
 export const entriesMax = 20_000
 
 /** Runs before validation, so that rejecting a huge request is cheap. @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
-function refuseTooMany(verb: Verb, params: unknown): void {
+function refuseTooMany(call: string, params: unknown): void {
   const size = countEntries(params, 0)
   if (size <= entriesMax) return
-  const words = `${verb}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
+  const words = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'entries', size, limit: entriesMax })
 }
 
@@ -374,15 +375,15 @@ function countEntries(value: unknown, depth: number): number {
   return count
 }
 
-function read(verb: string, schema: v.GenericSchema, params: unknown): unknown {
+function read(call: string, schema: v.GenericSchema, params: unknown): unknown {
   const known = 'entries' in schema ? (schema.entries as object) : {}
   const result = v.safeParse(schema, withoutMarks(params ?? {}, known))
   if (result.success) return result.output
   const issue = result.issues[0]
   const option = v.getDotPath(issue) ?? 'parameters'
   // The error echoes the received value, except payload data, which may be secret or long.
-  const isPayload = (verb === 'secrets.create' || verb === 'configs.create') && option.startsWith('data')
+  const isPayload = (call === 'secrets.create' || call === 'configs.create') && option.startsWith('data')
   const words = isPayload ? 'expected bytes' : issue.message
   const detail = isPayload ? { option } : { option, got: issue.received }
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${verb}: ${option}: ${words}`, detail)
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${call}: ${option}: ${words}`, detail)
 }

@@ -1,16 +1,18 @@
 /** The public `kv` object. */
 
+import * as v from 'valibot'
 import { assert } from '../base/assert.js'
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { settlesWithin } from '../base/pause.js'
 import { transactionBytesMax, transactionItemsMax } from '../model/kv.js'
-import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
+import { headOf, invalidOption, refuseBareNumber, refuseUnknown, sharedOptions } from './call-options.js'
 import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
 import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from './kv-types.js'
 import { watchKeys } from './kv-watch.js'
-import type { WireWrite } from './state-verbs.js'
+import type { OptionWarnings } from './option-warnings.js'
+import { ttlSchema, ttlWords, type WireWrite } from './state-verbs.js'
 import type { Version } from './types.js'
 
 /** Resolves with the lease that ends with this peer or client. */
@@ -19,7 +21,12 @@ type Page = ControlVerbs['kv.list'][1]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
-export function kvOver(caller: ControlCaller, clock: Clock, processLease: ProcessLease | undefined): KV {
+export function kvOver(
+  caller: ControlCaller,
+  clock: Clock,
+  warnings: OptionWarnings,
+  processLease: ProcessLease | undefined,
+): KV {
   const call = async <V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead) =>
     await caller.call(verb, readParams(verb, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
@@ -52,30 +59,42 @@ export function kvOver(caller: ControlCaller, clock: Clock, processLease: Proces
     },
     async put(key, value, o) {
       const head = headOf('kv.put', o, putOptions)
+      if (typeof o === 'number') warnings.bareNumber('kv.put', o, 'ttlMs')
       const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
-      if (ttlMs === undefined && ephemeral === false)
-        return await caller.call('kv.put', readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) }), head)
-      const write = { key, value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+      const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) })
+      if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
+      checkPutWithLifetime(params, ttlMs, ephemeral)
+      const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
       return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
     },
-    delete: async (key, o) => void (await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))),
+    async delete(key, o, ...extra) {
+      warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
+      await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
+    },
     list(prefix, o) {
       headOf('kv.list', o)
       return keyList((after) => call('kv.list', { prefix, ...(after !== undefined && { after }) }, headOf('kv.list', o)))
     },
     watch(prefix, o) {
+      refuseBareNumber('kv.watch', o, 'since')
       refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
       if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
-      const params = readStreamParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) })
+      const params = readStreamParams(
+        'watch',
+        { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) },
+        'kv.watch',
+      )
       return watchKeys(caller, clock, params, o?.signal)
     },
     transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
-    increment: async (key, by = 1, o = undefined) =>
-      await call(
+    async increment(key, by = 1, o = undefined) {
+      refuseBareNumber('kv.increment', o, 'ttlMs')
+      return await call(
         'kv.increment',
         { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },
         headOf('kv.increment', o, ['ttlMs']),
-      ),
+      )
+    },
   }
 }
 
@@ -94,6 +113,17 @@ function keyList(read: (after: string | undefined) => Promise<Page>): KeyList {
   }
   const list: AsyncIterable<KeyEntry> = entries()
   return Object.defineProperty(list, 'version', { get: async () => (await firstPage()).version }) as KeyList
+}
+
+/** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
+function checkPutWithLifetime({ key, value, ifVersion }: ControlVerbs['kv.put'][0], ttlMs: unknown, ephemeral: unknown): void {
+  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `kv.put: ttlMs: ${ttlWords}`, ttlMs)
+  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'kv.put: ephemeral: expected true or false', ephemeral)
+  // A condition repeats the key.
+  const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
+  if (size <= transactionBytesMax) return
+  const words = `kv.put: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size, limit: transactionBytesMax })
 }
 
 function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
@@ -136,7 +166,8 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
   if (given.delete === true) return { key }
   if (value === undefined)
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
-  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'ephemeral: expected true or false', ephemeral)
+  if (typeof ephemeral !== 'boolean')
+    throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
   return { key, value: toBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
 }
 

@@ -102,10 +102,12 @@ const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const id = v.pipe(v.string(), v.maxLength(128))
 export const restrictedTo = v.optional(v.pipe(id, v.nonEmpty()))
 const value = v.optional(v.instance(Uint8Array, 'expected a string or a Uint8Array'))
-const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
-const ttlMs = v.optional(v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)))
+export const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
+export const ttlSchema = v.optional(
+  v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)),
+)
 const check = v.strictObject({ key: keySchema, version: v.optional(v.union([count, v.literal('absent')])), value })
-const write = v.strictObject({ key: keySchema, value, ttlMs, lease: v.optional(id) })
+const write = v.strictObject({ key: keySchema, value, ttlMs: ttlSchema, lease: v.optional(id) })
 export const topicSchema = v.pipe(keySchema, v.nonEmpty(), v.maxLength(256))
 const message = v.strictObject({
   topic: topicSchema,
@@ -129,7 +131,11 @@ export const stateSchemas = {
     checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),
     writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
   }),
-  'kv.increment': v.strictObject({ key: keySchema, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs }),
+  'kv.increment': v.strictObject({
+    key: keySchema,
+    by: v.pipe(v.number(), v.safeInteger('expected a whole number')),
+    ttlMs: ttlSchema,
+  }),
   'topics.send': v.strictObject({ sender: id, messages: v.pipe(v.array(message), v.maxLength(batchMessagesMax)) }),
   'topics.poll': v.strictObject({
     topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),

@@ -2,8 +2,10 @@ import t from 'tap'
 import type { CallHead, ControlCaller } from '../../lib/api/control.js'
 import { readParams } from '../../lib/api/control.js'
 import { kvOver } from '../../lib/api/kv.js'
+import { OptionWarnings } from '../../lib/api/option-warnings.js'
 import { PutGatherer } from '../../lib/api/put-gatherer.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { silentLogger } from '../../lib/base/logger.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { kvVerbs } from '../../lib/manager/control/kv-verbs.js'
 import { writerOf } from '../../lib/manager/control/writer.js'
@@ -29,7 +31,12 @@ async function manager(faults: Record<string, Error> = {}) {
     if (verb in faults) throw faults[verb]
     return await verbs[verb](readParams(verb, params), head)
   }
-  const kv = kvOver(new PutGatherer({ call } as unknown as ControlCaller, clock), clock, undefined)
+  const kv = kvOver(
+    new PutGatherer({ call } as unknown as ControlCaller, clock),
+    clock,
+    new OptionWarnings(silentLogger),
+    undefined,
+  )
   // The first puts that come together make the gatherer ask whether the manager knows the verb.
   await Promise.allSettled([kv.put('', ''), kv.put('', '')])
   sent.length = 0

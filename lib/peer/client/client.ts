@@ -29,6 +29,9 @@ export async function connect(
   refuseUnknown('connect', o, ['signal', 'discover', 'logger'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
   if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
+  if (o.discover !== undefined && typeof o.discover !== 'boolean')
+    throw invalidOption('discover', 'connect: discover: expected true or false', o.discover)
+  const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
   const links = new ClientLinks(url)
   const choice = new ManagerChoice(links)
   const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
@@ -38,7 +41,7 @@ export async function connect(
     caller,
     clock: systemClock,
     random: systemRandom,
-    logger: o.logger === undefined ? stderrLogger() : guarded(o.logger),
+    logger,
     self: () => self,
   })
   const stop = (): Promise<void> => {
@@ -53,6 +56,6 @@ export async function connect(
     throw error
   }
   if (o.discover === true) void links.discoverManagers()
-  const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head))
+  const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head), logger)
   return { ...cluster, ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
 }

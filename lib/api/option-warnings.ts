@@ -1,0 +1,38 @@
+/** Reports options that do not do what the caller meant, in calls that earlier releases accepted. The calls proceed. */
+import { inspect } from 'node:util'
+import type { Logger } from '../base/logger.js'
+import { bareNumberWords } from './call-options.js'
+
+/** Warns once for each call and option, so that a call in a loop cannot flood the log. */
+export class OptionWarnings {
+  readonly #logger: Pick<Logger, 'warn'>
+  readonly #reported = new Set<string>()
+
+  constructor(logger: Pick<Logger, 'warn'>) {
+    this.#logger = logger
+  }
+
+  /**
+   * Warns of a number in place of the options.
+   * @param option The option that the number most likely stands for.
+   * @param extra The arguments after the options. `keys.map(kv.delete)` passes an index and the array, which is no mistake.
+   */
+  bareNumber(call: string, o: unknown, option: string, extra: readonly unknown[] = []): void {
+    if (typeof o !== 'number' || Array.isArray(extra[0])) return
+    this.#warn(call, 'options', `${bareNumberWords(call, o, option)} The number is ignored.`)
+  }
+
+  /** Warns of a truthy value other than `true`. A falsy value already has the effect of `false`. */
+  flag(call: string, option: string, value: unknown, effect: string): void {
+    if (!value || value === true) return
+    const got = inspect(value, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })
+    this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`)
+  }
+
+  #warn(call: string, option: string, words: string): void {
+    const key = `${call} ${option}`
+    if (this.#reported.has(key)) return
+    this.#reported.add(key)
+    this.#logger.warn({ call, option }, words)
+  }
+}
