@@ -2,9 +2,23 @@
 import { EventEmitter } from 'node:events'
 import { messageOf } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { nearest } from '../model/validate.js'
 import type { PeerEvents } from './types.js'
 
+const peerEvents = Object.keys({ leader: 0, role: 0, member: 0, stall: 0 } satisfies Record<keyof PeerEvents, 0>)
+/** Code that handles any emitter listens for these. */
+const emitterEvents = ['newListener', 'removeListener', 'error']
+
 export class AppEvents extends EventEmitter<PeerEvents> {
+  #isLeaderLost = false
+
+  /** Raft reports no leader at each step of an election. The app is notified of the first step only. */
+  leaderChanged(leader: string | undefined, term: number): void {
+    const wasLost = this.#isLeaderLost
+    this.#isLeaderLost = leader === undefined
+    if (!(wasLost && this.#isLeaderLost)) this.tell('leader', { leader, term })
+  }
+
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
   tell<E extends keyof PeerEvents>(event: E, news: PeerEvents[E][0]): void {
     for (const listener of this.listeners(event as keyof PeerEvents)) {
@@ -15,6 +29,15 @@ export class AppEvents extends EventEmitter<PeerEvents> {
       }
     }
   }
+}
+
+/** Does not throw, because earlier releases accepted any name. */
+export function warnIfUnknown(call: 'on' | 'off', event: unknown, logger: Pick<Logger, 'warn'>): void {
+  const name = String(event)
+  if (typeof event === 'symbol' || peerEvents.includes(name) || emitterEvents.includes(name)) return
+  const near = nearest(name, peerEvents)
+  const hint = near === undefined ? '' : `did you mean '${near}'? `
+  logger.warn({ event: name }, `peer.${call}: a peer never emits '${name}'; ${hint}known events: ${peerEvents.join(', ')}`)
 }
 
 /** Wraps the app's logger so that it cannot throw. Only the first exception is reported. */

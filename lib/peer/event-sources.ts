@@ -73,7 +73,7 @@ export class EventSources {
     const status = await clusterStatus().catch(() => undefined) // a lost manager causes another session
     if (status?.leader === undefined || status.term <= this.#leaderTerm || this.#unobserve === undefined) return
     this.#leaderTerm = status.term
-    events.tell('leader', { leader: status.leader, term: status.term })
+    events.leaderChanged(status.leader, status.term)
   }
 
   /** Call for nodes that were removed from the cluster. Membership drops them without an event. */

@@ -9,7 +9,7 @@ import { messageOf } from '../base/errors.js'
 import { Coordinator } from '../coordination/index.js'
 import type { NodeRole } from '../model/node.js'
 import { tcpTriage } from '../overlay/swim/index.js'
-import { AppEvents } from './app-events.js'
+import { AppEvents, warnIfUnknown } from './app-events.js'
 import { ManagerChoice, managersOf } from './client/manager-choice.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { EventSources } from './event-sources.js'
@@ -113,7 +113,7 @@ class RunningPeer implements Peer {
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#state.managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
-    this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head))
+    this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#state.clock,
@@ -302,12 +302,14 @@ class RunningPeer implements Peer {
   }
 
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
+    warnIfUnknown('on', event, this.#state.options.logger)
     this.#events.on(event, listener as never)
     this.#state.eventSources?.listenersChanged()
     return this
   }
 
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
+    warnIfUnknown('off', event, this.#state.options.logger)
     this.#events.off(event, listener as never)
     this.#state.eventSources?.listenersChanged()
     return this

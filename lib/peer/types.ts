@@ -9,9 +9,9 @@ import type { StopOptions } from './stopping/stop-options.js'
 
 export interface PeerEvents {
   /**
-   * A new leader is known, or a manager has lost the leader. If this peer is elected, the event waits until its
-   * leader duties run. So `leading` is true in the listener, and false again at the next event. An exception in a listener
-   * becomes a process warning.
+   * A new leader is known, or a manager has lost the leader. A loss is reported once, however many terms the election takes.
+   * If this peer is elected, the event waits until its leader duties run.
+   * So `leading` is true in the listener, and false again at the next event. An exception in a listener becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
   /** This peer was promoted or demoted. */

@@ -1,6 +1,7 @@
 /** Embedding apps: leadership events, and isolation from the app's exceptions and aborts. */
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
 import { connect, type Peer } from '../../lib/index.js'
 import { eventually, startPeer } from './support.js'
 
@@ -48,4 +49,22 @@ t.test('aborting one call does not affect other calls', { timeout: 120_000 }, as
   hasty.abort()
   await t.rejects(given, { code: 'ERR_SKEIN_ABORTED' })
   await refused
+})
+
+t.test('an unknown event and an ignored option are reported to the logger of the peer or client', async (t) => {
+  const warnings: string[] = []
+  const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
+  const peer = await startPeer(t, { logger })
+  const url = await peer.invite('worker')
+  await t.rejects(connect(url, { discover: 'yes' as never }), { message: 'connect: discover: expected true or false' })
+  const client = await connect(url, { logger })
+  t.teardown(() => client.stop())
+  const listener = (): void => undefined
+  warnings.length = 0
+  for (const event of ['leader', 'role', 'member', 'stall', 'error', 'newListener', 'removeListener', Symbol('own'), 'leadr'])
+    peer.on(event as 'leader', listener).off(event as 'leader', listener)
+  const words = "a peer never emits 'leadr'; did you mean 'leader'? known events: leader, role, member, stall"
+  t.same(warnings.splice(0), [`peer.on: ${words}`, `peer.off: ${words}`])
+  for (const { kv } of [peer, client]) await kv.put('k', 'v', 5_000 as never)
+  t.match(warnings, [/^kv.put: .*ttlMs/, /^kv.put: .*ttlMs/])
 })

@@ -37,3 +37,12 @@ t.test('a throwing logger causes one warning, and other lines are still logged',
   t.same(lines, ['third'])
   t.same(warnings, ['the logger threw at debug "first": disk full'])
 })
+
+t.test('each loss of the leader is reported once', async (t) => {
+  const events = new AppEvents()
+  const seen: string[] = []
+  events.on('leader', ({ leader, term }) => void seen.push(`${leader} ${term}`))
+  for (const [term, leader] of ['a', undefined, undefined, undefined, 'b', undefined].entries())
+    events.leaderChanged(leader, term)
+  t.same(seen, ['a 0', 'undefined 1', 'b 4', 'undefined 5'])
+})

@@ -50,7 +50,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         levelIs: (level) => peer.identity.levelIs(level),
         leaderChanged: (leader, term) => {
           coordinator.leadsIn(leader === peer.id ? term : undefined)
-          events.tell('leader', { leader, term })
+          events.leaderChanged(leader, term)
         },
         unheard: () => peer.keyWork?.renew(),
         ingress: () => started(peer.ingress, 'ingress'),
