@@ -9,6 +9,7 @@
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 import { assert } from '../base/assert.js'
 import { SkeinError } from '../base/errors.js'
+import { Slab } from '../base/slab.js'
 import { sealKeyBytes } from './seal.js'
 
 /** No msgpack value starts with this byte, so it distinguishes sealed records from plaintext ones. */
@@ -49,6 +50,7 @@ export class RecordSealer {
   readonly #sealing: RecordSealing
   readonly #salt: Uint8Array
   readonly #key: KeyObject
+  readonly #slab = new Slab()
   #sealed = 0
   /** LRU cache of keys by salt, most recently used last. */
   readonly #keys = new Map<string, KeyObject>()
@@ -65,7 +67,7 @@ export class RecordSealer {
 
   /** @param place The record's location, as associated data. `open` needs the same value. Default: empty. */
   seal(plain: Uint8Array, place: Uint8Array = nowhere): Uint8Array {
-    const whole = Buffer.allocUnsafe(sealedExtraBytes + plain.length)
+    const whole = this.#slab.take(sealedExtraBytes + plain.length)
     whole[0] = version
     whole.set(this.#salt, 1)
     writeCounter(whole, this.#sealed++)
