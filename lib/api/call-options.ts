@@ -32,19 +32,6 @@ export function headOf(call: string, o: Call | undefined, own: readonly string[]
   return { requestId, deadlineMs, ...signalOf(o) }
 }
 
-/**
- * Refuses a number in place of the options, which `refuseUnknown` accepts. Calls of earlier releases use `OptionWarnings` instead.
- * @param option the option that the number most likely stands for
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
- */
-export function refuseBareNumber(call: string, o: unknown, option: string): void {
-  if (typeof o === 'number') throw invalidOption('options', bareNumberWords(call, o, option), o)
-}
-
-export function bareNumberWords(call: string, given: number, option: string): string {
-  return `${call}: expected its options as an object, got ${given}; did you mean { ${option}: ${given} }?`
-}
-
 export function signalOf(o: Call | undefined): Pick<Call, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
 }

@@ -9,7 +9,7 @@ import { checkPayload, type PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
 import { backup } from './backup.js'
-import { headOf, refuseBareNumber, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
+import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, type LogRequest, readParams, readStreamParams, type Verb } from './control.js'
 import { converge } from './converge.js'
 import { requestDrain } from './drain.js'
@@ -117,7 +117,7 @@ export function clusterOver(
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting)),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting)),
     async hold(ref, o) {
-      refuseBareNumber('services.hold', o, 'forMs')
+      warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
     },
     release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
@@ -136,7 +136,7 @@ export function clusterOver(
       }),
     rollback: (ref, o) =>
       changed(o, () => {
-        refuseBareNumber('services.rollback', o, 'to')
+        warnings.bareNumber('services.rollback', o, 'to')
         const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
         return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
       }),

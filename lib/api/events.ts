@@ -11,8 +11,6 @@ import type { ClusterEvent, EventOptions } from './event-types.js'
 const followEveryMs = 300
 
 export function events(caller: ControlCaller, clock: Clock, o: EventOptions = {}): AsyncIterable<ClusterEvent> {
-  if (typeof o === 'number')
-    throw invalidOption('options', 'events: expected its options as an object, such as { since: new Date(ms) }', o)
   refuseUnknown('events', o, ['since', 'follow', 'signal'], sharedOptions)
   const { since = new Date(0), follow = false } = o
   if (!types.isDate(since) || Number.isNaN(since.getTime()))

@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { settlesWithin } from '../base/pause.js'
 import { transactionBytesMax, transactionItemsMax } from '../model/kv.js'
-import { headOf, invalidOption, refuseBareNumber, refuseUnknown, sharedOptions } from './call-options.js'
+import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
 import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
 import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from './kv-types.js'
 import { watchKeys } from './kv-watch.js'
@@ -76,7 +76,7 @@ export function kvOver(
       return keyList((after) => call('kv.list', { prefix, ...(after !== undefined && { after }) }, headOf('kv.list', o)))
     },
     watch(prefix, o) {
-      refuseBareNumber('kv.watch', o, 'since')
+      warnings.bareNumber('kv.watch', o, 'since')
       refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
       if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
       const params = readStreamParams(
@@ -88,7 +88,7 @@ export function kvOver(
     },
     transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
     async increment(key, by = 1, o = undefined) {
-      refuseBareNumber('kv.increment', o, 'ttlMs')
+      warnings.bareNumber('kv.increment', o, 'ttlMs')
       return await call(
         'kv.increment',
         { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },

@@ -1,7 +1,6 @@
 /** Reports options that do not do what the caller meant, in calls that earlier releases accepted. The calls proceed. */
 import { inspect } from 'node:util'
 import type { Logger } from '../base/logger.js'
-import { bareNumberWords } from './call-options.js'
 
 /** Warns once for each call and option, so that a call in a loop cannot flood the log. */
 export class OptionWarnings {
@@ -19,7 +18,11 @@ export class OptionWarnings {
    */
   bareNumber(call: string, o: unknown, option: string, extra: readonly unknown[] = []): void {
     if (typeof o !== 'number' || Array.isArray(extra[0])) return
-    this.#warn(call, 'options', `${bareNumberWords(call, o, option)} The number is ignored.`)
+    this.#warn(
+      call,
+      'options',
+      `${call}: expected its options as an object, got ${o}; did you mean { ${option}: ${o} }? The number is ignored.`,
+    )
   }
 
   /** Warns of a truthy value other than `true`. A falsy value already has the effect of `false`. */

@@ -1,7 +1,9 @@
 /** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
+
 import { headOf, refuseUnknown } from '../api/call-options.js'
 import type { CallHead } from '../api/control.js'
 import type { Coordination, Duty, LeaseOptions, Registration, Turn } from '../api/duty-types.js'
+import { OptionWarnings } from '../api/option-warnings.js'
 import type { Call, List } from '../api/types.js'
 import { abortable } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
@@ -21,6 +23,7 @@ const always = (): boolean => true
 export class Coordinator {
   readonly #world: HolderWorld
   readonly #pool: LeasePool
+  readonly #warnings: OptionWarnings
   /** Includes withdrawn offers until they are released. */
   readonly #runners = new Set<DutyRunner>()
   readonly #named = new Map<string, DutyRunner>()
@@ -31,11 +34,13 @@ export class Coordinator {
   constructor(world: HolderWorld) {
     this.#world = world
     this.#pool = new LeasePool(world)
+    this.#warnings = new OptionWarnings(world.logger)
   }
 
   readonly api: Coordination = {
     locks: {
-      acquire: async (name, o) => {
+      acquire: async (name, o, ...extra) => {
+        this.#warnings.bareNumber('locks.acquire', o, 'waitMs', extra)
         this.#refuseTaken(labelOf('lock', name), name)
         return await acquireLock(this.#world, this.#pool, name, o)
       },
@@ -44,6 +49,7 @@ export class Coordinator {
     duties: { list: (o) => this.#list('duties.list', {}, o) },
     singleton: (name, work, o) => {
       const label = labelOf('singleton', name)
+      this.#warnings.bareNumber('singleton', o, 'leaseMs')
       refuseUnknown(label, o, ['leaseMs'])
       return this.#register(work, {
         label,
@@ -54,6 +60,7 @@ export class Coordinator {
     },
     cron: (name, expression, work, o) => {
       const [label, { clock }] = [labelOf('schedule', name), this.#world]
+      this.#warnings.bareNumber('cron', o, 'leaseMs')
       refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
       const hold = holdForSchedule(timetable, work, clock.now())
@@ -63,6 +70,7 @@ export class Coordinator {
 
   readonly onLeader = (work: (turn: Turn) => unknown, o?: LeaseOptions): Registration => {
     const label = 'onLeader'
+    this.#warnings.bareNumber(label, o, 'leaseMs')
     refuseUnknown(label, o, ['leaseMs'])
     const terms = termsOf(label, o, leaderTerms)
     return this.#register(work, { label, wanted: { name: leaderDuty, kind: 'leader' }, terms, hold: holdForWork(work) })

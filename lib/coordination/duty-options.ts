@@ -1,6 +1,5 @@
 /** Validates the arguments of locks, singletons and schedules. Every error starts with the kind and the name. */
 import { inspect } from 'node:util'
-import { refuseBareNumber } from '../api/call-options.js'
 import type { CronOptions, LeaseOptions } from '../api/duty-types.js'
 import { claimNameWords, isClaimName } from '../api/lease-verbs.js'
 import { SkeinError } from '../base/errors.js'
@@ -20,7 +19,6 @@ export function labelOf(kind: ClaimKind, name: unknown): string {
 }
 
 export function termsOf(label: string, o: LeaseOptions | undefined, byDefault = defaultTerms): LeaseTerms {
-  refuseBareNumber(label, o, 'leaseMs')
   const ms = o?.leaseMs
   if (ms === undefined) return byDefault
   if (typeof ms === 'number' && ms >= leaseMsMin && ms <= leaseMsMax) return { ttlMs: Math.ceil(ms), mayExtend: false }

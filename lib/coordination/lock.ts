@@ -1,5 +1,5 @@
 /** Acquires one lock. */
-import { headOf, refuseBareNumber } from '../api/call-options.js'
+import { headOf } from '../api/call-options.js'
 import type { Lock, LockOptions } from '../api/duty-types.js'
 import { abortable, whenAborted } from '../base/abort.js'
 import { timerMaxMs } from '../base/clock.js'
@@ -17,7 +17,6 @@ const checkManagers = 'check that a majority of managers runs'
 /** See `Locks.acquire`. */
 export async function acquireLock(world: HolderWorld, pool: LeasePool, name: string, o: LockOptions | undefined): Promise<Lock> {
   const label = labelOf('lock', name)
-  refuseBareNumber(label, o, 'waitMs')
   const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
   const terms = termsOf(label, o)
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY

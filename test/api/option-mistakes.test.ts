@@ -20,12 +20,16 @@ function open() {
   return { ...cluster, sent, warnings }
 }
 
-t.test('a call of an earlier release proceeds with a number as its options, and warns once', async (t) => {
+t.test('a call proceeds with a number as its options, and warns once', async (t) => {
   const { kv, nodes, services, tasks, watch, follow, sent, warnings } = open()
   const number = 5 as never
   const calls = [
     ['kv.put', 'ttlMs', () => kv.put('k', 'v', number)],
     ['kv.delete', 'ifVersion', () => kv.delete('k', number)],
+    ['kv.increment', 'ttlMs', () => kv.increment('k', 1, number)],
+    ['kv.watch', 'since', () => kv.watch('k', number)],
+    ['services.hold', 'forMs', () => services.hold('web', number)],
+    ['services.rollback', 'to', () => services.rollback('web', number)],
     ['nodes.drain', 'timeoutMs', () => nodes.drain('w1', number)],
     ['services.converge', 'timeoutMs', () => services.converge('web', number)],
     ['services.logs', 'tail', () => services.logs('web', number)],
@@ -47,17 +51,6 @@ t.test('the index that map passes causes no warning', async (t) => {
   for (const call of [kv.delete, nodes.drain, services.logs, services.get])
     await Promise.all(['a', 'b'].map(call as (name: string) => Promise<unknown>))
   t.same(warnings, [])
-})
-
-t.test('newer calls refuse a number as their options, and name the likely option', async (t) => {
-  const { kv, services, events, sent } = open()
-  const number = 5 as never
-  t.throws(() => kv.watch('k', number), { code, message: /^kv.watch: .*{ since: 5 }/ })
-  t.throws(() => events(number), { code, message: /^events: .*since/ })
-  await t.rejects(kv.increment('k', 1, number), { code, message: /^kv.increment: .*{ ttlMs: 5 }/ })
-  await t.rejects(services.hold('web', number), { code, message: /^services.hold: .*{ forMs: 5 }/ })
-  await t.rejects(services.rollback('web', number), { code, message: /^services.rollback: .*{ to: 5 }/ })
-  t.same(sent, [])
 })
 
 t.test('a truthy wait that is not true causes a warning in every call that can wait', async (t) => {

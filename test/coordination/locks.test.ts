@@ -138,12 +138,13 @@ t.test('bad input is refused with the name and the remedy', async (t) => {
   for (const [name, o, message] of cases) await t.rejects(cluster.settle(b.app.locks.acquire(name, o)), { message })
 })
 
-t.test('a number in place of the options is refused with the likely option', async (t) => {
-  const { app } = (await SimCluster.open()).start('a')
+t.test('a number in place of the options causes a warning that names the likely option', async (t) => {
+  const cluster = await SimCluster.open()
+  const { app, warnings } = cluster.start('a')
   const [number, work] = [5_000 as never, () => undefined]
-  const code = 'ERR_SKEIN_INVALID_OPTION'
-  await t.rejects(app.locks.acquire('x', number), { code, message: /^lock x: .*{ waitMs: 5000 }/ })
-  t.throws(() => app.singleton('x', work, number), { code, message: /^singleton x: .*{ leaseMs: 5000 }/ })
-  t.throws(() => app.cron('x', '@daily', work, number), { code, message: /^schedule x: .*{ leaseMs: 5000 }/ })
-  t.throws(() => app.onLeader(work, number), { code, message: /^onLeader: .*{ leaseMs: 5000 }/ })
+  await cluster.settle(app.locks.acquire('w', number))
+  app.singleton('x', work, number)
+  app.cron('y', '@daily', work, number)
+  app.onLeader(work, number)
+  t.match(warnings, [/^locks.acquire: .*{ waitMs: 5000 }/, /^singleton: .*{ leaseMs: 5000 }/, /^cron: /, /^onLeader: /])
 })

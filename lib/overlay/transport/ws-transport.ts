@@ -10,13 +10,7 @@ import { type Credentials, strangersContext, tlsOptions } from '../../security/i
 import { frameMaxBytes } from '../../wire/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly } from './lateness.js'
-import {
-  type Connection,
-  type Diversion,
-  type Listener,
-  strange,
-  type Transport,
-} from './transport.js'
+import { type Connection, type Diversion, type Listener, strange, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
 import { foreignZone } from './zones.js'
 
@@ -231,7 +225,9 @@ class WsListener implements Listener {
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
       this.#settle(socket)
       const { remoteAddress = 'unknown', remotePort = 0 } = request.socket
-      this.#accept(new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort }), 'acceptor'))
+      this.#accept(
+        new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort }), 'acceptor'),
+      )
     })
   }
 
