@@ -325,7 +325,11 @@ class RunningPeer implements Peer {
   }
 
   async #openDirectory(): Promise<void> {
-    this.#state.directory = await OwnDirectory.open(this.#state.options.dir, this.#state.clock, (error) => void this.#fail(error))
+    this.#state.directory = await OwnDirectory.open(
+      this.#state.options.dir,
+      this.#state.chores,
+      (error) => void this.#fail(error),
+    )
   }
 
   #watchFailures(): void {

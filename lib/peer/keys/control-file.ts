@@ -18,7 +18,7 @@ export interface ControlFileWorld {
 }
 
 /** Interval for checking the certificate and retrying a failed write. */
-const lookMs = 5_000
+const lookMs = 4_000
 /** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
 const clocksMs = 60_000
 

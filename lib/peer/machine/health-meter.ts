@@ -14,11 +14,14 @@ export interface HealthMeterWorld {
 
 /** Weight of the writes since the last sample. */
 const newest = 0.3
+/** A disk query wakes two threads, and its result is usually published only once a minute. */
+const diskEverySamples = 5
 
 export class HealthMeter {
   readonly #world: HealthMeterWorld
   #diskFreeBytes: number | undefined
   #isLooking = false
+  #samples = 0
   #syncs: Summary | undefined
   #syncMs: number | undefined
 
@@ -26,10 +29,10 @@ export class HealthMeter {
     this.#world = world
   }
 
-  /** The current health. Disk space is measured asynchronously, so it lags by one sample. */
+  /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
   sample(): OwnHealth {
     const { datagrams, certificate } = this.#world
-    this.#lookAtDisk()
+    if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
     this.#meterSyncs()
     const [diskFreeBytes, syncMs, passes, ends] = [this.#diskFreeBytes, this.#syncMs, datagrams(), certificate()?.notAfterMs]
     return {

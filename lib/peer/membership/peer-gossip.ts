@@ -44,8 +44,8 @@ export interface PeerGossipOptions {
   managers(): readonly string[]
 }
 
-/** Polling interval for changes of the manager list that cause no link event. */
-const lookMs = 1_000
+/** Polling interval for changes of the manager list that cause no link event. A leader also retracts stray rows then. */
+const lookMs = { manager: 1_000, worker: 2_000 } as const
 
 /** Managers hold the rows of all nodes. A worker sends its own rows to every linked manager. */
 export class PeerGossip implements AsyncDisposable {
@@ -61,6 +61,7 @@ export class PeerGossip implements AsyncDisposable {
   readonly #clocks = new ClockDifferences()
   #role: NodeRole
   #undo: (() => void)[] = []
+  #cancelLooks: (() => void) | undefined
 
   /** Sends and receives nothing until `start`. */
   constructor(options: PeerGossipOptions) {
@@ -98,7 +99,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   start(): void {
-    const { pool, clock } = this.#o
+    const { pool } = this.#o
     pool.onMessage('gossip', (from, message) => {
       // Ignore a second link that uses the node's key from before its promotion.
       if ((pool.link(from.node)?.identity.role ?? from.role) !== from.role) return
@@ -111,11 +112,9 @@ export class PeerGossip implements AsyncDisposable {
         if (event.type === 'up') this.#gossip.relinked(event.node)
         this.networks.meetSoon()
       }),
-      clock.every(lookMs, () => {
-        this.#meet()
-        this.networks.look()
-      }),
+      () => this.#cancelLooks?.(),
     )
+    this.#startLooks()
     this.#meet()
     this.#gossip.start()
   }
@@ -125,6 +124,7 @@ export class PeerGossip implements AsyncDisposable {
     this.#role = role
     this.#gossip.become(managersScope, partOf(role))
     this.networks.become(role)
+    if (this.#undo.length > 0) this.#startLooks()
     this.#meet()
   }
 
@@ -239,6 +239,14 @@ export class PeerGossip implements AsyncDisposable {
       unlisten()
       unfollow()
     }
+  }
+
+  #startLooks(): void {
+    this.#cancelLooks?.()
+    this.#cancelLooks = this.#o.clock.every(lookMs[this.#role], () => {
+      this.#meet()
+      this.networks.look()
+    })
   }
 
   #meet(): void {

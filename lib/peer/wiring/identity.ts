@@ -86,7 +86,7 @@ export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
     own: peer.ownKeys(),
     pool: peer.thePool(),
     dir: peer.dir,
-    clock: peer.clock,
+    clock: peer.chores,
     random: systemRandom,
     logger: peer.options.logger,
     signal: peer.stopping.signal,

@@ -54,7 +54,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     handlers: peer.handlers,
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
   }
-  const options = { clock: peer.clock, random: systemRandom, ...(transport && { transport }) }
+  const options = { clock: peer.chores, random: systemRandom, ...(transport && { transport }) }
   return await openPool(listen, peer.known().role, host, options)
 }
 
@@ -80,7 +80,7 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
 
 export function watchAddress(peer: PeerState): void {
   const [{ advertise, logger }, { signal }, { address: bound }] = [peer.options, peer.stopping, peer.thePool()]
-  const [node, told, clock, managers] = [peer.id, peer.known().address, peer.clock, () => peer.managerAddresses()]
+  const [node, told, clock, managers] = [peer.id, peer.known().address, peer.chores, () => peer.managerAddresses()]
   const moved = async (address: string): Promise<void> => {
     const kept = peer.identity.keep({ ...peer.known(), address })
     for (const each of [peer.membership, peer.gossip?.ownEndpoints]) each?.moved(address)
@@ -96,7 +96,7 @@ export function startGossip(peer: PeerState): void {
   const pool = peer.thePool()
   const { node, role, epoch, address } = peer.known()
   const managers = (): string[] => peer.managerAddresses().map((each) => each.node)
-  peer.gossip = new PeerGossip({ node, role, epoch, address, pool, clock: peer.clock, random: systemRandom, managers })
+  peer.gossip = new PeerGossip({ node, role, epoch, address, pool, clock: peer.chores, random: systemRandom, managers })
   peer.gossip.start()
 }
 

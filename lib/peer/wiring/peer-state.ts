@@ -17,6 +17,7 @@ import type { Plan } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import type { KeyWork } from '../keys/key-maintenance.js'
 import type { OwnKeys } from '../keys/own-keys.js'
+import { choreClock } from '../machine/chore-clock.js'
 import { systemClock } from '../machine/system-world.js'
 import type { PeerGossip } from '../membership/peer-gossip.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
@@ -30,6 +31,8 @@ export class PeerState {
   readonly network: PeerNetwork
   readonly options: ResolvedPeerOptions
   readonly clock: Clock
+  /** For the parts whose periodic checks may share a timer. */
+  readonly chores: Clock
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
@@ -65,6 +68,7 @@ export class PeerState {
       options.logger,
     )
     this.clock = network.clock ?? systemClock
+    this.chores = choreClock(this.clock)
   }
 
   get id(): string {

@@ -36,11 +36,13 @@ t.test('a hung disk is queried once and blocks nothing', async (t) => {
     certificate: () => ({ notAfterMs: 5 }),
   })
   t.same(health.sample(), { datagrams: false, certificateEndsMs: 5 })
-  health.sample()
+  for (let count = 0; count < 8; count++) health.sample()
   t.equal(looks.length, 1)
   looks[0]?.resolve(7)
   await looks[0]?.promise
   t.equal(health.sample().diskFreeBytes, 7)
+  t.equal(looks.length, 1, 'only every fifth sample queries the disk')
+  health.sample()
   t.equal(looks.length, 2)
 })
 

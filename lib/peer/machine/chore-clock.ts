@@ -1,0 +1,24 @@
+import type { Clock } from '../../base/clock.js'
+import { Rounds } from '../../base/rounds.js'
+
+const tickMs = 2_000
+
+/**
+ * A clock for periodic checks that need no exact time. Multiples of two seconds share one timer, because waking an idle process
+ * costs more than most checks do. The first call of such a period comes up to two seconds early.
+ */
+export function choreClock(clock: Clock): Clock {
+  const ticks = new Rounds(clock, tickMs)
+  return {
+    now: () => clock.now(),
+    wallMs: () => clock.wallMs(),
+    after: (delayMs, act) => clock.after(delayMs, act),
+    every(periodMs, act) {
+      if (periodMs % tickMs !== 0) return clock.every(periodMs, act)
+      let count = 0
+      return ticks.add(() => {
+        if (++count % (periodMs / tickMs) === 0) act()
+      })
+    },
+  }
+}
