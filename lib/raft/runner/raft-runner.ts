@@ -39,6 +39,7 @@ import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import { Snapshotter } from './snapshots/snapshotter.js'
 import { Contacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
+import { Turns } from './turns.js'
 import { hasSnapshot, Inbox } from './wire/inbox.js'
 import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
@@ -86,7 +87,9 @@ export class RaftRunner implements AsyncDisposable {
   #phase: Phase = 'opened'
   #failure: unknown
   #stopped: Promise<void> | undefined
-  #turn: NodeJS.Immediate | undefined
+  readonly #turns = new Turns(() => this.#takeTurn())
+  /** The number of entries that were last appended together. */
+  #lastBatch = 0
   #knowsVoters = false
   readonly #counts = new RunnerCounts()
 
@@ -321,7 +324,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#roundTrips.arrived(from, messages, nowMs)
     this.#guard(() => this.#inbox.take(from, messages))
     this.#stragglers.look()
-    this.#wake()
+    this.#wakeForInput()
   }
 
   /**
@@ -400,13 +403,14 @@ export class RaftRunner implements AsyncDisposable {
 
   // --- the loop
 
-  /** Schedules a turn after the poll phase, so that messages received together share frames, writes and syncs. */
   #wake(): void {
-    if (this.#phase !== 'running' || this.#turn !== undefined) return
-    this.#turn = setImmediate(() => {
-      this.#turn = undefined
-      this.#takeTurn()
-    })
+    if (this.#phase === 'running') this.#turns.afterPoll()
+  }
+
+  /** Like `wake`, but without waiting for further input while writes come one at a time. */
+  #wakeForInput(): void {
+    if (this.#phase === 'running' && this.#lastBatch === 1 && this.#proposals.size <= 1) this.#turns.early()
+    else this.#wake()
   }
 
   /** Carries out the core's pending work: sends messages, starts writes and applies committed entries. */
@@ -443,7 +447,10 @@ export class RaftRunner implements AsyncDisposable {
 
   #route(ready: Ready): void {
     this.#counts.readyBatches++
-    if (ready.entries.length > 0) this.#counts.readyWith(ready.entries)
+    if (ready.entries.length > 0) {
+      this.#lastBatch = ready.entries.length
+      this.#counts.readyWith(ready.entries)
+    }
     this.#reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.#applier.restoring(ready.snapshot.index)
@@ -559,7 +566,7 @@ export class RaftRunner implements AsyncDisposable {
     try {
       this.#refuseUnlessRunning()
       const outcome = put()
-      this.#wake()
+      this.#wakeForInput()
       return outcome
     } catch (error) {
       if (error instanceof SkeinBug) this.#fail(error)
@@ -609,8 +616,7 @@ export class RaftRunner implements AsyncDisposable {
   #silence(cause: unknown): void {
     this.#ticker.stop()
     this.#succession.stop()
-    clearImmediate(this.#turn)
-    this.#turn = undefined
+    this.#turns.cancel()
     this.#snapshotter.stop(stopped(cause))
     this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped')
     this.#outgoing.end()

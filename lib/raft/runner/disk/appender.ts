@@ -72,8 +72,20 @@ export class Appender {
   }
 
   push(message: Message): void {
+    if (this.#isLoneCommit(message)) {
+      this.#hardState = { ...this.#hardState, commit: Math.max(message.commit, this.#hardState.commit) }
+      this.#remember(message)
+      return
+    }
     this.#queue.push({ type: 'append', message })
     this.#pushed.resolve()
+  }
+
+  /** A new commit index needs no job if nothing waits before it or for it. The next write includes it. */
+  #isLoneCommit({ term, vote, entries, snapshot, responses }: Message): boolean {
+    const isIdle = !this.#busy && !this.#stopped && this.#queue.length === 0
+    const isSameVote = term === this.#durable.term && vote === this.#durable.vote
+    return isIdle && isSameVote && entries.length === 0 && snapshot === null && responses.length === 0
   }
 
   /** Marks this peer's own snapshot in the log, unless a newer one was installed meanwhile. */

@@ -1,5 +1,7 @@
 import type { RaftId, RawNode } from '../../core/index.js'
 
+const nobody: readonly RaftId[] = []
+
 /**
  * The members that the latest commit did not wait for. The others are a quorum, so the next commit needs no straggler either,
  * and the outbox may gather a straggler's appends. If a member of that quorum slows down, a straggler overtakes it.
@@ -7,7 +9,7 @@ import type { RaftId, RawNode } from '../../core/index.js'
 export class Stragglers {
   readonly #node: RawNode
   #commit = 0
-  #ids: readonly RaftId[] = []
+  #ids = nobody
 
   constructor(node: RawNode) {
     this.#node = node
@@ -16,9 +18,9 @@ export class Stragglers {
   /** Call after stepping messages. An acknowledgement that arrives after its commit must not clear the straggler. */
   look(): void {
     const { commit, raftState } = this.#node.basicStatus()
-    if (commit === this.#commit && raftState === 'StateLeader') return
+    if (raftState !== 'StateLeader') this.#ids = nobody
+    else if (commit !== this.#commit) this.#ids = this.#node.behindCommit()
     this.#commit = commit
-    this.#ids = this.#node.behindCommit()
   }
 
   has(id: RaftId): boolean {
