@@ -9,7 +9,7 @@ import type { Secret } from '../model/secret.js'
 import { type Row, splitKey } from '../store/rows.js'
 
 /**
- * Yields services with their kept specs, keys, secrets, configs, networks, settings, and node labels and availability. Tasks,
+ * Yields services with their kept specs, keys, secrets, configs, networks, state machines, settings, and node labels and availability. Tasks,
  * certificates, tokens, roots, leases and answered requests only apply to the old cluster and are dropped.
  * @param rows In snapshot order: a service comes before its dependent rows.
  * @param openSecret Returns a secret's plaintext. The backup is sealed with its own key.
@@ -57,6 +57,9 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
       case 'config':
       case 'volume':
       case 'network':
+      case 'machine':
+      case 'piece':
+      case 'page':
         yield row
         break
       case 'counters':

@@ -3,6 +3,7 @@ import type { ClusterSettings } from './cluster.js'
 import type { EventFacts } from './event.js'
 import type { KvOp } from './kv.js'
 import type { LeaseOp } from './lease.js'
+import type { MachineOp } from './machine.js'
 import type { EngineNetwork } from './network.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from './node.js'
 import type { RollbackCause, RolloutStep } from './rollout.js'
@@ -30,6 +31,7 @@ export interface StoreCommand {
 
 export type Op =
   | LeaseOp
+  | MachineOp
   | {
       readonly op: 'cluster.found'
       readonly id: string

@@ -71,6 +71,11 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
 
 /** The level that each operation needs. All releases support the operations not listed here. */
 const levelNeeded: { readonly [Name in Op['op']]?: number } = {
+  'machine.open': 4,
+  'machine.append': 4,
+  'machine.piece': 4,
+  'machine.switch': 4,
+  'machine.remove': 4,
   'kv.check': 3,
   'kv.lifetime': 3,
   'kv.increment': 3,

@@ -9,6 +9,7 @@ import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply
 import { markPreDeployed, startJob } from './apply-job.js'
 import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
 import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './apply-lease.js'
+import { addPiece, appendCommand, openMachine, removeMachine, switchCheckpoint } from './apply-machine.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
   certifyNode,
@@ -95,6 +96,11 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'claim.drop': dropClaim,
   'run.start': startRun,
   'run.end': endRun,
+  'machine.open': openMachine,
+  'machine.append': appendCommand,
+  'machine.piece': addPiece,
+  'machine.switch': switchCheckpoint,
+  'machine.remove': removeMachine,
   'network.create': createNetwork,
   'network.remove': removeNetwork,
   'service.ensured': noteEnsured,
@@ -118,11 +124,11 @@ export interface Applied {
  * A `requestId` among the last `requestsKept` returns its first outcome and changes nothing.
  * @throws {SkeinBug} only when our own invariants are broken
  */
-export function applyCommand(tables: Tables, command: StoreCommand, index: number): Applied {
+export function applyCommand(tables: Tables, command: StoreCommand, index: number, term = 0): Applied {
   tables.version = index
   const known = tables.outcomeOf(command.requestId)
   if (known !== undefined) return { outcome: known, changes: [] }
-  const draft = new Draft(tables, index, command)
+  const draft = new Draft(tables, index, command, term)
   const outcome = attempt(draft, command.ops)
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)

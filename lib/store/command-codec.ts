@@ -30,6 +30,7 @@ import {
   tagged,
 } from '../wire/decode.js'
 import { leaseOpReaders } from './lease-codec.js'
+import { machineOpReaders } from './machine-codec.js'
 import { readPlainPut, writePlainPut } from './plain-put.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
@@ -108,6 +109,7 @@ const rolloutStep = object({
 
 const opReader = tagged('op', {
   ...leaseOpReaders,
+  ...machineOpReaders,
   'cluster.found': object({ id: string, access, settings }),
   'cluster.settings': object({ settings }),
   'cluster.access': object({ access, ifVersion: natural }),

@@ -15,6 +15,8 @@ export class Draft {
   readonly tables: Tables
   /** Raft index of the command. */
   readonly version: number
+  /** Raft term of the command. */
+  readonly term: number
   /** See `StoreCommand.atMs`. */
   readonly atMs: number
   /** See `StoreCommand.wallMs`. */
@@ -27,9 +29,15 @@ export class Draft {
   readonly #was: (Row | ForgottenSlots)[] = []
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
 
-  constructor(tables: Tables, version: number, { atMs, wallMs = atMs, by }: Pick<StoreCommand, 'atMs' | 'wallMs' | 'by'>) {
+  constructor(
+    tables: Tables,
+    version: number,
+    { atMs, wallMs = atMs, by }: Pick<StoreCommand, 'atMs' | 'wallMs' | 'by'>,
+    term = 0,
+  ) {
     this.tables = tables
     this.version = version
+    this.term = term
     this.atMs = atMs
     this.wallMs = wallMs
     this.by = by

@@ -21,6 +21,7 @@ import type { VolumeBinding } from '../model/volume.js'
 import { anything, array, badMessage, boolean, bytes, integer, natural, number, oneOf, string } from '../wire/decode.js'
 import { count, counts, type Form, fields, free, labels, list, listOr, maybe, openFields, plain, text, texts } from './forms.js'
 import { leaseForms } from './lease-codec.js'
+import { machineForms } from './machine-codec.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, rowKinds } from './rows.js'
 import type { KeyValue } from './view.js'
 
@@ -279,6 +280,7 @@ const requestForm = fields<AnsweredRequest>({ id: text, outcome: outcomeForm })
 const forms: { readonly [Kind in Row['kind']]: Form<NonNullable<Extract<Row, { kind: Kind }>['record']>> } = {
   counters: countersForm,
   ...leaseForms,
+  ...machineForms,
   cluster: clusterForm,
   node: nodeForm,
   service: serviceForm,

@@ -12,6 +12,7 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
 import type { LeaseRow } from './lease-tables.js'
+import type { MachineRow } from './machine-tables.js'
 import type { KeyValue } from './view.js'
 
 export interface Counters {
@@ -32,6 +33,7 @@ export interface AnsweredRequest {
 /** `record` is undefined where there is no such row. */
 export type Row =
   | LeaseRow
+  | MachineRow
   | { readonly kind: 'counters'; readonly key: ''; readonly record: Counters | undefined }
   | { readonly kind: 'cluster'; readonly key: ''; readonly record: Cluster | undefined }
   | { readonly kind: 'node'; readonly key: string; readonly record: Node | undefined }
@@ -76,6 +78,9 @@ export const rowKinds: readonly RowKind[] = [
   'lease',
   'claim',
   'duty',
+  'machine',
+  'piece',
+  'page',
 ]
 
 export function specKey(service: string, specVersion: number): string {

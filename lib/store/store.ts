@@ -63,6 +63,7 @@ export class Store implements AsyncDisposable {
   readonly #note: AppliedNote | undefined
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
+  readonly #machineListeners = new Set<() => void>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   /** Changes that have been applied but not yet sent to watchers. */
@@ -112,7 +113,7 @@ export class Store implements AsyncDisposable {
   }
 
   /** Applies one committed entry and returns its outcome, which is the same on every replica. */
-  apply(data: Uint8Array, { index }: { readonly index: number }): Outcome {
+  apply(data: Uint8Array, { index, term }: { readonly index: number; readonly term?: number }): Outcome {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
     const command = decoded(data)
@@ -121,7 +122,7 @@ export class Store implements AsyncDisposable {
       return command
     }
     this.time.advanceTo(command.atMs)
-    const { outcome, changes } = applyCommand(tables, command, index)
+    const { outcome, changes } = applyCommand(tables, command, index, term)
     for (const change of changes) this.#unpublished.push(change)
     return outcome
   }
@@ -133,6 +134,7 @@ export class Store implements AsyncDisposable {
     this.#unpublished = []
     this.#note?.reached(this.#tables.version)
     this.#publish(changes)
+    if (this.#tables.machines.takeChanged()) for (const listener of this.#machineListeners) listener()
   }
 
   /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
@@ -157,6 +159,7 @@ export class Store implements AsyncDisposable {
     this.#note?.reached(index)
     this.#watchers.reset(index)
     for (const listener of this.#listeners) listener([], index)
+    for (const listener of this.#machineListeners) listener()
   }
 
   /**
@@ -219,10 +222,17 @@ export class Store implements AsyncDisposable {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Like `onChange`, for the tables of state machines. Their rows make no changes for watchers. */
+  onMachines(listener: () => void): () => void {
+    this.#machineListeners.add(listener)
+    return () => this.#machineListeners.delete(listener)
+  }
+
   /** Ends every watch and records the applied index. Idempotent. */
   async close(): Promise<void> {
     this.#watchers.close()
     this.#listeners.clear()
+    this.#machineListeners.clear()
     await this.#note?.close()
     this.#closed.resolve(undefined)
   }

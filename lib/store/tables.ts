@@ -16,6 +16,7 @@ import type { Census, Share } from './census.js'
 import { EventTable } from './event-table.js'
 import { KeyLifetimes } from './key-lifetimes.js'
 import { LeaseTables } from './lease-tables.js'
+import { MachineTables } from './machine-tables.js'
 import { joined, keyRows, requestRows, taskRows } from './many-rows.js'
 import { NamedTable } from './named-table.js'
 import { type AnsweredRequest, type Counters, type Row, type RowRef, specKey, splitKey } from './rows.js'
@@ -30,6 +31,7 @@ export class Tables implements View {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
   readonly leases = new LeaseTables()
+  readonly machines = new MachineTables()
   #counters: Counters = Object.freeze({ nextHandle: 1, requests: 0 })
   #cluster: Cluster | undefined
   readonly #nodes = new NamedTable<Node>(({ name }) => name)
@@ -241,6 +243,10 @@ export class Tables implements View {
       case 'claim':
       case 'duty':
         return this.leases.read(kind, text)
+      case 'machine':
+      case 'piece':
+      case 'page':
+        return this.machines.read(kind, text)
       default:
         return unreachable(kind)
     }
@@ -302,6 +308,11 @@ export class Tables implements View {
       case 'duty':
         this.leases.write(row)
         break
+      case 'machine':
+      case 'piece':
+      case 'page':
+        this.machines.write(row)
+        break
       default:
         unreachable(row)
     }
@@ -317,7 +328,7 @@ export class Tables implements View {
       taskRows(this.#tasks.capture()),
       keyRows(this.#kv.values()),
       requestRows(this.#requests.slice(0, requestsKept)),
-      [...this.#lastRows(), ...this.leases.rows()],
+      [...this.#lastRows(), ...this.leases.rows(), ...this.machines.rows()],
     )
   }
 

@@ -11,6 +11,7 @@ import type { VolumeBinding } from '../model/volume.js'
 import type { Census, Share } from './census.js'
 import type { EventTable } from './event-table.js'
 import type { LeaseView } from './lease-tables.js'
+import type { MachineView } from './machine-tables.js'
 
 /** A replicated key with its value. */
 export interface KeyValue {
@@ -33,6 +34,7 @@ export interface View {
   readonly cluster: Cluster | undefined
   readonly counters: { readonly fenceBase?: number }
   readonly leases: LeaseView
+  readonly machines: MachineView
   /** The outcome of this request, if it is among the last `requestsKept`. */
   outcomeOf(requestId: string): Outcome | undefined
   node(id: string): Node | undefined

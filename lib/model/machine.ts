@@ -1,0 +1,77 @@
+/** The replicated records of an app's state machines. The cluster stores only bytes; `machines/` runs the app's code on them. */
+
+/** Every manager holds each machine's checkpoint and tail in memory. */
+export const machinesMax = 64
+/** An encoded command must fit in one log entry. A query and a result have the same limit. */
+export const messageBytesMax = 1024 * 1024
+/** The limit on one checkpoint. A manager holds up to two, and the machine itself. */
+export const checkpointBytesMax = 256 * 1024 * 1024
+/** A tail reaches this size only if no checkpoint can be taken. Further commands are then refused. */
+export const tailBytesMax = 128 * 1024 * 1024
+/** What a stored command costs besides its bytes. Without it, tiny commands would never fill a tail. */
+export const commandExtraBytes = 64
+
+/** A tail below this size is quick to replay, so a checkpoint would only add writes. */
+const dueBytesMin = 256 * 1024
+/** Leaves room for the commands that arrive while a large checkpoint is written. */
+const dueBytesMax = tailBytesMax / 4
+
+export interface Machine {
+  readonly name: string
+  /** The log index that created the record. A machine that is removed and created again has a new id. */
+  readonly id: number
+  /** The log index of the last command, or `id` before the first. */
+  readonly lastIndex: number
+  readonly checkpoint: Checkpoint | undefined
+  /** A checkpoint that is still being written, or that its leader abandoned. */
+  readonly pending: Checkpoint | undefined
+  /** The tail holds the commands after the checkpoint, in the pages from `firstPage` up to but excluding `endPage`. */
+  readonly firstPage: number
+  readonly endPage: number
+  readonly tailCommands: number
+  readonly tailBytes: number
+}
+
+export interface Checkpoint {
+  /** Chosen by the leader for each attempt. */
+  readonly id: string
+  /** The state includes the commands up to this log index. */
+  readonly index: number
+  readonly pieces: number
+  readonly sizeBytes: number
+}
+
+export interface MachineCommand {
+  readonly index: number
+  readonly term: number
+  readonly data: Uint8Array
+}
+
+export type MachineOp =
+  /** Creates the record unless it exists. */
+  | { readonly op: 'machine.open'; readonly name: string }
+  /** Appends a command to the tail. The outcome's `result` is the machine's id. */
+  | { readonly op: 'machine.append'; readonly name: string; readonly data: Uint8Array }
+  /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
+  | {
+      readonly op: 'machine.piece'
+      readonly name: string
+      readonly checkpoint: string
+      readonly index: number
+      readonly number: number
+      readonly data: Uint8Array
+    }
+  /** Switches to the pending checkpoint, and drops the commands that it includes. */
+  | { readonly op: 'machine.switch'; readonly name: string; readonly checkpoint: string; readonly pieces: number }
+  | { readonly op: 'machine.remove'; readonly name: string }
+
+export const machineNameWords = 'expected 1 to 63 letters, digits, dots, dashes or underscores, the first a letter or digit'
+
+export function isMachineName(name: unknown): name is string {
+  return typeof name === 'string' && /^[a-zA-Z0-9][\w.-]{0,62}$/.test(name)
+}
+
+/** True once the tail has outgrown the checkpoint. Checkpoints then add at most as many bytes to the log as the commands do. */
+export function isCheckpointDue({ checkpoint, tailBytes }: Machine): boolean {
+  return tailBytes >= Math.min(Math.max(dueBytesMin, checkpoint?.sizeBytes ?? 0), dueBytesMax)
+}

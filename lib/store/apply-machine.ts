@@ -1,0 +1,124 @@
+/** Applies operations on the tables of state machines. It only moves bytes, and never runs an app's code. Pure. */
+import { SkeinError } from '../base/errors.js'
+import {
+  type Checkpoint,
+  checkpointBytesMax,
+  commandExtraBytes,
+  type Machine,
+  type MachineOp,
+  machinesMax,
+  tailBytesMax,
+} from '../model/machine.js'
+import type { Draft } from './draft.js'
+import { type Page, pageKey, pieceKey } from './machine-tables.js'
+
+type OpOf<Name extends MachineOp['op']> = Extract<MachineOp, { op: Name }>
+
+/** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
+const pageCommandsMax = 32
+/** A page is one row of a snapshot. Only a page with a single command may be larger. */
+const pageBytesMax = 256 * 1024
+
+export function openMachine(draft: Draft, { name }: OpOf<'machine.open'>): void {
+  const { tables, version } = draft
+  if (tables.machines.get(name) !== undefined) return
+  const size = tables.machines.count('machine') + 1
+  if (size > machinesMax) {
+    const words = `machine ${name}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+    throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
+  }
+  const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
+  write(draft, { name, id: version, lastIndex: version, checkpoint: undefined, pending: undefined, ...tail })
+}
+
+export function appendCommand(draft: Draft, { name, data }: OpOf<'machine.append'>): void {
+  const machine = machineOf(draft, name)
+  if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
+  const refusal = refuseFullTail(machine, data)
+  if (refusal !== undefined) throw refusal
+  const command = { index: draft.version, term: draft.term, data }
+  const last = draft.tables.machines.page(name, machine.endPage - 1)
+  const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
+  const endPage = fits ? machine.endPage : machine.endPage + 1
+  draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
+  const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
+  write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
+  draft.result = machine.id
+}
+
+/** @param why The reason that the last checkpoint failed, which only the leader knows. */
+export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
+  const size = tailBytes + data.length + commandExtraBytes
+  if (size <= tailBytesMax) return undefined
+  const words = `machine ${name}: the commands since its last checkpoint fill ${tailBytesMax} bytes; ${why ?? 'try again after the next checkpoint'}`
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
+}
+
+export function addPiece(draft: Draft, { name, checkpoint: id, index, number, data }: OpOf<'machine.piece'>): void {
+  const machine = machineOf(draft, name)
+  const { checkpoint, pending, lastIndex } = machine
+  if (id === checkpoint?.id || index < (checkpoint?.index ?? machine.id) || index > lastIndex)
+    throw outOfStep(name, 'the checkpoint is outdated')
+  const before = number === 0 ? { id, index, pieces: 0, sizeBytes: 0 } : pending
+  if (before?.id !== id || before.pieces !== number) throw outOfStep(name, 'the piece does not continue the pending checkpoint')
+  const sizeBytes = before.sizeBytes + data.length
+  if (sizeBytes > checkpointBytesMax) throw outOfStep(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
+  if (number === 0) dropPieces(draft, name, pending)
+  draft.write({ kind: 'piece', key: pieceKey(name, id, number), record: data })
+  write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
+}
+
+export function switchCheckpoint(draft: Draft, { name, checkpoint: id, pieces }: OpOf<'machine.switch'>): void {
+  const machine = machineOf(draft, name)
+  const { pending } = machine
+  if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
+  dropPieces(draft, name, machine.checkpoint)
+  write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint: pending, pending: undefined })
+}
+
+export function removeMachine(draft: Draft, { name }: OpOf<'machine.remove'>): void {
+  const machine = machineOf(draft, name)
+  dropPieces(draft, name, machine.checkpoint)
+  dropPieces(draft, name, machine.pending)
+  dropCommands(draft, machine, machine.lastIndex)
+  draft.write({ kind: 'machine', key: name, record: undefined })
+}
+
+function machineOf({ tables }: Draft, name: string): Machine {
+  const machine = tables.machines.get(name)
+  if (machine !== undefined) return machine
+  const words = `machine ${name}: the cluster holds no state under this name; see machines.list`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'machine', ref: name })
+}
+
+function write(draft: Draft, record: Machine): void {
+  draft.write({ kind: 'machine', key: record.name, record })
+}
+
+function dropPieces(draft: Draft, name: string, checkpoint: Checkpoint | undefined): void {
+  if (checkpoint === undefined) return
+  for (let number = 0; number < checkpoint.pieces; number++)
+    draft.write({ kind: 'piece', key: pieceKey(name, checkpoint.id, number), record: undefined })
+}
+
+/** Deletes the commands up to a log index, and returns the record with the rest of the tail. */
+function dropCommands(draft: Draft, machine: Machine, upToIndex: number): Machine {
+  let { firstPage, tailCommands, tailBytes } = machine
+  for (; firstPage < machine.endPage; firstPage++) {
+    const page = draft.tables.machines.page(machine.name, firstPage)
+    const kept = page.filter(({ index }) => index > upToIndex)
+    tailCommands -= page.length - kept.length
+    tailBytes -= bytesOf(page) - bytesOf(kept)
+    draft.write({ kind: 'page', key: pageKey(machine.name, firstPage), record: kept.length > 0 ? kept : undefined })
+    if (kept.length > 0) break
+  }
+  return { ...machine, firstPage, tailCommands, tailBytes }
+}
+
+function bytesOf(page: Page): number {
+  return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
+}
+
+function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${name}: ${words}`, { what: 'machine' })
+}
