@@ -1,5 +1,6 @@
 /** Validates the options of public calls in the caller's process. A misspelt option would otherwise be silently ignored. */
 import { nanoid } from 'nanoid'
+import type { Clock } from '../base/clock.js'
 import { invalidOption, refuseUnknown } from '../model/options.js'
 import { deadlineMsMax, requestIdCharsMax } from './call-limits.js'
 import type { CallHead } from './control.js'
@@ -39,4 +40,10 @@ export function signalOf(o: Call | undefined): Pick<Call, 'signal'> {
 /** Options for one step of a compound call. Each step needs its own request id. */
 export function withoutRequestId(o: Call | undefined): Call {
   return { ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }
+}
+
+/** Returns a function that gives the rest of a call's deadline. */
+export function countdown(clock: Clock, head: CallHead): () => CallHead {
+  const endMs = clock.now() + head.deadlineMs
+  return () => ({ ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
 }

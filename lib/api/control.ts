@@ -14,6 +14,7 @@ import { withoutMarks } from '../wire/known-fields.js'
 import { type HttpVerbs, httpSchemas } from './http-control.js'
 import { type ImageVerbs, imageSchemas } from './image-control.js'
 import { byLease, type Grant, type LeaseVerbs, leaseSchemas } from './lease-verbs.js'
+import { type MachineVerbs, machineSchemas } from './machine-verbs.js'
 import type { ServiceVersion } from './rollout-types.js'
 import { isWholeText, keySchema as key, restrictedTo, type StateVerbs, stateSchemas } from './state-verbs.js'
 import { type TaskAnswer, type TaskRequest, taskRequestSchema } from './task-access.js'
@@ -38,7 +39,7 @@ import type {
 } from './types.js'
 
 /** verb → [parameters, result]. */
-export interface ControlVerbs extends StateVerbs, LeaseVerbs, ImageVerbs, HttpVerbs {
+export interface ControlVerbs extends StateVerbs, LeaseVerbs, MachineVerbs, ImageVerbs, HttpVerbs {
   status: [Record<never, never>, Status]
   invite: [{ readonly role: NodeRole }, string]
   /** Returns the new join string. Existing members are not affected. */
@@ -199,6 +200,8 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'networks.get',
   'networks.list',
   'events.list',
+  'machines.query',
+  'machines.list',
   'kv.read',
   'kv.get',
   'kv.list',
@@ -209,7 +212,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
  * decisions on their values.
  */
 export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
-  [...readVerbs].filter((verb) => verb !== 'rollouts.plan' && !/^(?:kv|images|builds)\./.test(verb)),
+  [...readVerbs].filter((verb) => verb !== 'rollouts.plan' && verb !== 'machines.query' && !/^(?:kv|images|builds)\./.test(verb)),
 )
 
 /** The error for a write that may or may not have been applied. */
@@ -245,6 +248,7 @@ const newPayload = v.strictObject({ name: v.string(), data: bytes, labels })
 
 const verbSchemas = {
   ...leaseSchemas,
+  ...machineSchemas,
   status: nothing,
   invite: v.strictObject({ role: v.picklist(['manager', 'worker']) }),
   'tokens.rotate': v.strictObject({ role: v.picklist(['manager', 'worker']) }),

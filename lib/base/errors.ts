@@ -75,6 +75,12 @@ export interface ErrorDetail {
   ERR_SKEIN_SESSION_INVALID: { readonly node: string }
   /** The process could not renew its lease, so its locks and turns have ended. This is the `reason` of their signals. */
   ERR_SKEIN_LEASE_LOST: { readonly leaseMs: number }
+  /** An app's state machine failed in `step`. With `apply` and `result`, the command is in the log. `code` is that of the app's error. */
+  ERR_SKEIN_MACHINE_FAILED: {
+    readonly machine: string
+    readonly step: 'encode' | 'decode' | 'apply' | 'query' | 'result' | 'snapshot' | 'restore'
+    readonly code?: string
+  }
   /** No driver of this name on the peer. */
   ERR_SKEIN_NO_DRIVER: { readonly driver: string; readonly available: readonly string[] }
   /** The driver could not prepare or start the task: the task becomes `rejected` or `failed` with this reason. */

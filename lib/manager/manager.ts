@@ -537,6 +537,8 @@ export class Manager {
     return {
       clock: o.clock,
       store: this.store,
+      logger: o.logger,
+      machines: o.machines,
       engines: this.#engines,
       proxies: this.#proxies,
       acmeFailure: (host) => this.#acme?.failureOf(host),

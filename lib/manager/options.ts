@@ -34,7 +34,7 @@ export interface FoundingMember {
   readonly isEphemeral?: boolean
 }
 
-export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
+export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream' | 'machines'> {
   readonly node: string
   readonly cluster: string
   readonly raftId: number

@@ -7,6 +7,7 @@ import type { LogLine } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Ingress } from '../ingress/index.js'
+import type { OwnMachines } from '../machines/index.js'
 import { Manager } from '../manager/index.js'
 import { levelOf } from '../model/level.js'
 import type { LinkPool } from '../overlay/transport/index.js'
@@ -34,6 +35,7 @@ export interface ManagerPartWorld {
   readonly membership: PeerMembership
   readonly startupWatch: StartupWatch
   readonly clock: Clock
+  readonly machines: OwnMachines
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
   tookPart(): Promise<void>
@@ -53,6 +55,7 @@ export class ManagerPart {
   readonly #world: ManagerPartWorld
   readonly #stopping = new AbortController()
   #unfollow: () => void = () => undefined
+  #detachMachines: () => void = () => undefined
   #usable: Promise<void> = Promise.resolve()
   #isUsable = false
 
@@ -102,6 +105,7 @@ export class ManagerPart {
       watchEndpoints: (filter) => gossip.endpoints.watch(filter),
       localLogs,
       askTask: world.askTask,
+      machines: world.machines,
       ...managerCalls(pool),
       askProxy: proxyAsker(pool, clock, node, world.ingress),
       acme: options.acme,
@@ -114,6 +118,7 @@ export class ManagerPart {
   start(): void {
     const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#world
     const { manager } = this
+    this.#detachMachines = this.#world.machines.attach({ store: manager.store, confirm: (wait) => manager.raft.read(wait) })
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)
@@ -145,7 +150,7 @@ export class ManagerPart {
     this.#stopping.abort()
     this.#unfollow()
     this.#world.own.credentials.isOnRecord = noRecords
-    await this.manager.stop(next)
+    await this.manager.stop(next).finally(this.#detachMachines)
     await this.#usable.catch(() => undefined) // already reported through `usable`
   }
 

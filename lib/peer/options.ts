@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
+import type { StateMachine } from '../api/machine-types.js'
 import { abortable } from '../base/abort.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
@@ -8,6 +9,7 @@ import type { Random } from '../base/random.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { inlineDriver } from '../drivers/inline/inline-driver.js'
 import { processDriver } from '../drivers/process/process-driver.js'
+import { checkMachines } from '../machines/index.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
@@ -70,6 +72,8 @@ export interface PeerOptions {
   readonly managers?: number
   /** Default: the process driver, and inline with no functions. */
   readonly drivers?: readonly RuntimeDriver[]
+  /** The app's state machines by name. Give them to every peer that is or may become a manager. See docs/state-machines.md. */
+  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown>>>
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. Has no effect without `dir`. */
   readonly keepTasks?: boolean
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
@@ -108,6 +112,7 @@ export interface ResolvedPeerOptions {
   readonly isAvailabilityGiven: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
+  readonly machines: ReadonlyMap<string, StateMachine<unknown, unknown>>
   readonly keepTasks: boolean
   readonly dashboard: PeerOptions['dashboard']
   readonly monitoring: PeerOptions['monitoring']
@@ -153,6 +158,7 @@ const schema = v.strictObject({
   labels: v.optional(mapOf(v.string(), v.string('expected a text'))),
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
   managers: v.optional(whole(1, 15)),
+  machines: v.optional(v.unknown()),
   keepTasks: v.optional(v.boolean()),
   drivers: v.optional(v.array(v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'))),
   logger: v.optional(v.custom<Logger>(isLogger, loggerWords)),
@@ -225,6 +231,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     isAvailabilityGiven: options.availability !== undefined,
     votersWanted: options.managers,
     drivers,
+    machines: checkMachines(options.machines === undefined ? {} : options.machines),
     keepTasks: options.keepTasks === true && dir !== undefined,
     logger: options.logger === undefined ? stderrLogger() : guarded(options.logger),
     dashboard: options.dashboard,

@@ -1,12 +1,14 @@
 import { hostname } from 'node:os'
 import { clusterOver } from '../api/cluster.js'
 import { LinkCaller } from '../api/link-caller.js'
+import type { Replication } from '../api/machine-types.js'
 import { PutGatherer } from '../api/put-gatherer.js'
 import type { ManagerAddress } from '../api/session.js'
 import type { Call, Cluster, Endpoints, Status } from '../api/types.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { messageOf } from '../base/errors.js'
 import { Coordinator } from '../coordination/index.js'
+import { replicationOver } from '../machines/index.js'
 import type { NodeRole } from '../model/node.js'
 import { tcpTriage } from '../overlay/swim/index.js'
 import { AppEvents } from './app-events.js'
@@ -84,6 +86,7 @@ class RunningPeer implements Peer {
   )
   readonly #api: ReturnType<typeof clusterOver>
   readonly #coordinator: Coordinator
+  readonly #replication: Replication
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#api` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
   /** The error that made the peer stop by itself. */
@@ -114,6 +117,7 @@ class RunningPeer implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#state.managerAddresses(), network.triage ?? tcpTriage(clock)),
     })
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head))
+    this.#replication = replicationOver({ caller: this.#caller, clock, own: this.#state.machines })
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#state.clock,
@@ -143,6 +147,7 @@ class RunningPeer implements Peer {
       { name: 'membership', start: () => startMembership(state), stop: () => state.membership?.stop() },
       // Rediscovery starts after the manager and also stops after it, so it is listed twice.
       { name: 'rediscovery', stop: () => state.seedKeeper?.stop() },
+      { name: 'machines', stop: () => state.machines.stop() },
       {
         name: 'manager',
         start: () => startRoles(state, this.#coordinator, this.#events),
@@ -241,6 +246,12 @@ class RunningPeer implements Peer {
   }
   get onLeader() {
     return this.#coordinator.onLeader
+  }
+  get replicate() {
+    return this.#replication.replicate
+  }
+  get machines() {
+    return this.#replication.machines
   }
   get watch() {
     return this.#api.watch

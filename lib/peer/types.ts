@@ -1,4 +1,5 @@
 import type { LeaseOptions, Registration, Turn } from '../api/duty-types.js'
+import type { Replication } from '../api/machine-types.js'
 import type { Cluster, Endpoints, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import type { NodeRole } from '../model/node.js'
@@ -39,7 +40,7 @@ export interface Dashboard {
 }
 
 /** A running process of the cluster; also a `Cluster` to work with. */
-export interface Peer extends Cluster, AsyncDisposable {
+export interface Peer extends Cluster, Replication, AsyncDisposable {
   readonly id: string
   readonly name: string
   readonly role: NodeRole
@@ -82,7 +83,7 @@ export interface Peer extends Cluster, AsyncDisposable {
 }
 
 /** What `connect` gives: a `Cluster` to work with, over a link of its own. */
-export interface Client extends Cluster, AsyncDisposable {
+export interface Client extends Cluster, Replication, AsyncDisposable {
   /** Closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
 }

@@ -66,6 +66,9 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.kv.put': everybody,
   'control.kv.puts': everybody,
   'control.kv.delete': everybody,
+  'control.machines.propose': everybody,
+  'control.machines.query': everybody,
+  'control.machines.list': everybody,
 
   // Operating.
   'control.services.create': operators,
@@ -106,6 +109,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.configs.list': operators,
   'control.configs.update': operators,
   'control.configs.remove': operators,
+  'control.machines.remove': operators,
   'control.networks.create': operators,
   'control.networks.remove': operators,
   // A worker may set its own availability, but cannot undo an operator's change. The record tracks who set it.

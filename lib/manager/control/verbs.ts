@@ -9,6 +9,7 @@ import { httpVerbs } from './http-verbs.js'
 import { imageVerbs } from './image-verbs.js'
 import { kvVerbs } from './kv-verbs.js'
 import { leaseVerbs } from './lease-verbs.js'
+import { machineVerbs } from './machine-verbs.js'
 import { networkVerbs } from './network-verbs.js'
 import { nodeVerbs } from './node-verbs.js'
 import { payloadVerbs } from './payload-verbs.js'
@@ -63,5 +64,6 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
     ...volumeVerbs(world, { submit, once }),
     ...networkVerbs({ view, submit, once }),
     ...kvVerbs(store, { submit, once }),
+    ...machineVerbs(world, { submit, once }),
   }
 }

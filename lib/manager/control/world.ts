@@ -4,6 +4,8 @@ import type { CallHead, ControlStreams, ControlVerbs, StreamVerb, Verb } from '.
 import type { AskTask } from '../../api/task-access.js'
 import type { CertificateAuthority, Endpoint, LogLine, Status, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import type { OwnMachines } from '../../machines/index.js'
 import type { RegistryLogin } from '../../model/image.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
@@ -17,6 +19,8 @@ import type { LiveFacts } from './present.js'
 export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
+  readonly logger: Logger
+  readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly engines: Engines
   readonly proxies: Proxies
   /** Why the last ACME order for the host failed. Only the leader knows. */

@@ -5,6 +5,7 @@ import { PutGatherer } from '../../api/put-gatherer.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { Coordinator } from '../../coordination/index.js'
+import { replicationOver } from '../../machines/index.js'
 import { guarded } from '../app-events.js'
 import { isLogger, loggerWords, stderrLogger } from '../logger.js'
 import { systemClock, systemRandom } from '../machine/system-world.js'
@@ -54,5 +55,11 @@ export async function connect(
   }
   if (o.discover === true) void links.discoverManagers()
   const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head))
-  return { ...cluster, ...coordinator.api, stop, [Symbol.asyncDispose]: stop }
+  return {
+    ...cluster,
+    ...coordinator.api,
+    ...replicationOver({ caller: linked, clock: systemClock }),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
 }

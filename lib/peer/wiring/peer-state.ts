@@ -3,6 +3,7 @@ import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Ingress } from '../../ingress/index.js'
+import { OwnMachines } from '../../machines/index.js'
 import type { Manager } from '../../manager/index.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -34,6 +35,7 @@ export class PeerState {
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
   readonly identity: OwnIdentity
+  readonly machines: OwnMachines
   readonly handlers = new Map<string, RpcHandler>()
   readonly comingIn = new ComingIn()
   startupWatch: StartupWatch | undefined
@@ -65,6 +67,12 @@ export class PeerState {
       options.logger,
     )
     this.clock = network.clock ?? systemClock
+    this.machines = new OwnMachines({
+      clock: this.clock,
+      logger: options.logger,
+      isManager: () => this.known().role === 'manager',
+    })
+    for (const [name, machine] of options.machines) this.machines.add(name, machine)
   }
 
   get id(): string {

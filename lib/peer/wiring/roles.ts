@@ -44,6 +44,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         membership,
         startupWatch,
         clock: peer.clock,
+        machines: peer.machines,
         self: () => peer.known(),
         tookPart: () => tookPart(peer),
         learn: (news) => peer.keyWork?.learn(news),

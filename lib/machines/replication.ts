@@ -1,0 +1,32 @@
+/** Builds the public `replicate` and `machines` of a peer or client. */
+import { headOf } from '../api/call-options.js'
+import { readParams } from '../api/control.js'
+import type { Replicated, Replication } from '../api/machine-types.js'
+import type { Call } from '../api/types.js'
+import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
+import { type HandleWorld, handleOf, refuseIfStopped } from './handle.js'
+
+export function replicationOver(world: HandleWorld): Replication {
+  const { caller, own } = world
+  return {
+    async replicate<C, R, Q, A>(name: string, machine: unknown, o?: Call) {
+      checkName('replicate', name)
+      const head = headOf('replicate', o)
+      const codec = checkCodec(`replicate ${name}`, machine)
+      refuseIfStopped(world, name)
+      if (isWhole(machine)) {
+        const whole = checkMachine(`replicate ${name}`, machine)
+        own?.add(name, whole)
+      }
+      const copy = own?.isAttached === true ? own.get(name) : undefined
+      await copy?.at(copy.lastIndex, () => undefined, head)
+      return handleOf(world, name, codec) as Replicated<C, R, Q, A>
+    },
+    machines: {
+      list: async (o) => await caller.call('machines.list', {}, headOf('machines.list', o)),
+      async remove(name, o) {
+        await caller.call('machines.remove', readParams('machines.remove', { name }), headOf('machines.remove', o))
+      },
+    },
+  }
+}

@@ -1,0 +1,75 @@
+/** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
+import { setImmediate } from 'node:timers/promises'
+import { types } from 'node:util'
+import type { StateMachine } from '../api/machine-types.js'
+import { abortable } from '../base/abort.js'
+import type { Clock } from '../base/clock.js'
+import { checkpointBytesMax } from '../model/machine.js'
+import { dismissPromise } from './failure.js'
+import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'
+import { Results } from './results.js'
+
+type AnyMachine = StateMachine<unknown, unknown>
+
+/** The app's code runs this long before Raft gets a turn. */
+export const sliceMs = 4
+/** Commands wait while a snapshot is taken. Giving up after this time lets them meet the default deadline. */
+export const snapshotSilenceMs = 5_000
+
+/**
+ * Returns the pieces of a checkpoint.
+ * @throws what the app throws, or an Error that says what is wrong with its snapshot
+ */
+export async function takeSnapshot(
+  machine: AnyMachine,
+  results: Results,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const writer = new PieceWriter()
+  writer.add(results.save())
+  const silent = new AbortController()
+  const over = AbortSignal.any([signal, silent.signal])
+  let heardMs = clock.now()
+  const cancel = clock.every(snapshotSilenceMs / 10, () => {
+    if (clock.now() - heardMs >= snapshotSilenceMs) silent.abort()
+  })
+  const collect = async (): Promise<void> => {
+    const chunks: unknown = machine.snapshot()
+    if (dismissPromise(chunks) || types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
+    for await (const chunk of inTurns(chunks as AsyncIterable<unknown>, clock)) {
+      if (over.aborted) return
+      if (!types.isUint8Array(chunk)) throw new Error(`expected each chunk as a Uint8Array, got ${typeof chunk}`)
+      if (writer.sizeBytes + lengthBytes + chunk.length > checkpointBytesMax)
+        throw new Error(`the state is larger than ${checkpointBytesMax} bytes`)
+      writer.add(chunk)
+      heardMs = clock.now()
+    }
+  }
+  try {
+    await abortable(collect(), over, 'snapshot')
+    return writer.finish()
+  } catch (error) {
+    throw silent.signal.aborted ? new Error(`it yielded nothing for ${snapshotSilenceMs} ms`) : error
+  } finally {
+    cancel()
+  }
+}
+
+/** Replaces the app's state, and returns the results that the checkpoint holds. @throws what the app throws */
+export async function restoreSnapshot(machine: AnyMachine, pieces: readonly Uint8Array[], clock: Clock): Promise<Results> {
+  const chunks = chunksOf(pieces)
+  const results = Results.load(chunks.next().value as Buffer)
+  await machine.restore(inTurns(chunks, clock))
+  return results
+}
+
+async function* inTurns<T>(items: Iterable<T> | AsyncIterable<T>, clock: Clock): AsyncGenerator<T> {
+  let untilMs = clock.now() + sliceMs
+  for await (const item of items) {
+    yield item
+    if (clock.now() < untilMs) continue
+    await setImmediate()
+    untilMs = clock.now() + sliceMs
+  }
+}

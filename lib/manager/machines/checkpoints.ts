@@ -1,0 +1,85 @@
+/** Writes the checkpoints of an app's machines through the log. Proposals drive it, so an idle leader does nothing. */
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import type { Copy } from '../../machines/index.js'
+import { isCheckpointDue, type MachineOp } from '../../model/machine.js'
+import type { Store } from '../../store/store.js'
+
+export interface CheckpointWorld {
+  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborts when this manager's current leadership ends. */
+  term(): AbortSignal
+}
+
+interface Failure {
+  readonly words: string
+  readonly againAtMs: number
+}
+
+/** How long a checkpoint waits for the copy to catch up. */
+const catchUpMs = 60_000
+/** After the app's snapshot failed, wait this long, or this many times as long as the attempt held up commands. */
+const [againMsMin, againFactor] = [1_000, 10]
+
+export class Checkpoints {
+  readonly #world: CheckpointWorld
+  readonly #writing = new Map<string, Promise<void>>()
+  readonly #failures = new Map<string, Failure>()
+
+  constructor(world: CheckpointWorld) {
+    this.#world = world
+  }
+
+  /** Why the app's last snapshot failed. */
+  failureOf(name: string): string | undefined {
+    return this.#failures.get(name)?.words
+  }
+
+  /**
+   * Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects.
+   * A new machine gets a checkpoint of its initial state, so that every copy starts from the same bytes.
+   */
+  look(copy: Copy): Promise<void> | undefined {
+    const { store, clock } = this.#world
+    const { name } = copy
+    const record = store.view().machines.get(name)
+    if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
+    const isDue = isCheckpointDue(record) || (record.checkpoint === undefined && record.tailCommands === 0)
+    if (!isDue || clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)) return undefined
+    const writing = this.#attempt(copy).finally(() => this.#writing.delete(name))
+    this.#writing.set(name, writing)
+    return writing
+  }
+
+  async #attempt(copy: Copy): Promise<void> {
+    const { clock, logger } = this.#world
+    const { name } = copy
+    const beganMs = clock.now()
+    try {
+      await this.#write(copy)
+      this.#failures.delete(name)
+    } catch (error) {
+      const words = messageOf(error)
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) return logger.debug({ error: words }, 'a checkpoint was abandoned')
+      const againAtMs = clock.now() + Math.max(againMsMin, againFactor * (clock.now() - beganMs))
+      this.#failures.set(name, { words, againAtMs })
+      logger.error({ machine: name }, words)
+    }
+  }
+
+  async #write(copy: Copy): Promise<void> {
+    const { store, term } = this.#world
+    const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
+    const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
+    // One piece at a time, so that other writes get their turns.
+    for (const [number, data] of pieces.entries()) {
+      const ops: MachineOp[] = [{ op: 'machine.piece', name, checkpoint, index, number, data }]
+      if (number === pieces.length - 1) ops.push({ op: 'machine.switch', name, checkpoint, pieces: pieces.length })
+      await store.submit(ops, { by: 'leader', signal })
+    }
+  }
+}
