@@ -30,8 +30,14 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
     async propose(command, o) {
       const head = headOf('propose', o)
       const left = countdown(clock, head)
-      const { index, answer } = await caller.call('machines.propose', { name, command: encoded(name, codec, command) }, head)
-      const result = await ownResult(world, name, index, left())
+      const { index, answer } = await caller.call(
+        'machines.propose',
+        { name, command: encodedCommand(name, codec, command) },
+        head,
+      )
+      const own = await ownResult(world, name, index, left())
+      // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.
+      const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
       if (result?.type === 'value') return (copyPlain(result.value) as { readonly value: unknown }).value
       if (result?.type === 'local' && 'own' in result) return result.own
       if (result?.type === 'threw') throw machineFailed(name, 'apply', result.words, { cause: result.own, code: result.code })
@@ -42,14 +48,7 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
     },
     async query(message, o) {
       const head = headOf('query', o)
-      const copied = copyPlain(message)
-      if (!copied.ok)
-        throw invalidOption(
-          'message',
-          `machine ${name}: the query cannot travel because it ${copied.why}; ${plainDataWords}`,
-          undefined,
-        )
-      const answer = await caller.call('machines.query', { name, message: encodePlain(copied.value) }, head)
+      const answer = await caller.call('machines.query', { name, message: encodedQuery(name, message) }, head)
       if (answer.type !== 'missing') return opened(name, 'query', answer)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', answer.words, { what: 'machine', timeoutMs: head.deadlineMs })
     },
@@ -85,15 +84,18 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
 
 /** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
 async function ownResult({ own }: HandleWorld, name: string, index: number, wait: Wait): Promise<Result | undefined> {
-  const copy = own?.isAttached === true ? own.get(name) : undefined
+  const copy = own?.running(name)
+  if (copy === undefined) return undefined
+  const deadlineMs = Math.min(wait.deadlineMs, ownCopyMs)
+  if (copy.lastIndex < index) own?.hurry({ deadlineMs })
   try {
-    return await copy?.at(index, () => copy.resultAt(index), { ...wait, deadlineMs: Math.min(wait.deadlineMs, ownCopyMs) })
+    return await copy.at(index, () => copy.resultAt(index), { ...wait, deadlineMs })
   } catch {
     return undefined // the command is committed, so the leader's answer stands
   }
 }
 
-function encoded(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {
+function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {
   let data: unknown
   try {
     data = codec.encode(command)
@@ -106,6 +108,14 @@ function encoded(name: string, codec: Codec<unknown>, command: unknown): Uint8Ar
   if (data.length <= messageBytesMax) return new Uint8Array(data)
   const words = `machine ${name}: the command has ${data.length} bytes, at most ${messageBytesMax}; split it into several`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'command', size: data.length, limit: messageBytesMax })
+}
+
+function encodedQuery(name: string, message: unknown): Uint8Array {
+  const copied = copyPlain(message)
+  if (copied.ok) return encodePlain(copied.value)
+  const [words, size] = [`machine ${name}: the query cannot travel because it ${copied.why}`, copied.sizeBytes]
+  if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'query', size, limit: messageBytesMax })
+  throw invalidOption('message', `${words}; ${plainDataWords}`, undefined)
 }
 
 function opened(name: string, method: 'apply' | 'query', answer: Exclude<MachineAnswer, { type: 'missing' }>): unknown {

@@ -25,7 +25,7 @@ export interface Replica {
 }
 
 /** The objects that managers of this process apply commands to. Two copies with one object would apply each command twice. */
-const running = new WeakSet<object>()
+const inUse = new WeakSet<object>()
 
 export class OwnMachines {
   readonly #world: OwnMachinesWorld
@@ -33,6 +33,7 @@ export class OwnMachines {
   /** Calls that wait until a machine is named, or until a manager is attached. */
   readonly #changes: Waiters
   #attached: (Source & Replica) | undefined
+  #isHurrying = false
 
   constructor(world: OwnMachinesWorld) {
     this.#world = world
@@ -54,7 +55,7 @@ export class OwnMachines {
     if (this.#copies.size >= machinesMax)
       throw invalidOption('name', `machine ${name}: a peer names at most ${machinesMax} machines`, name)
     const isNamed = [...this.#copies.values()].some((each) => each.machine === machine)
-    if (isNamed || (this.#attached !== undefined && running.has(machine))) throw inUse(name)
+    if (isNamed || (this.#attached !== undefined && inUse.has(machine))) throw sharedObject(name)
     const copy = new Copy(name, machine, this.#world)
     this.#copies.set(name, copy)
     if (this.#attached !== undefined) start(copy, this.#attached)
@@ -66,7 +67,7 @@ export class OwnMachines {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if another peer of this process runs one of the objects
    */
   attach({ store, confirm }: Replica): () => void {
-    for (const { name, machine } of this.#copies.values()) if (running.has(machine)) throw inUse(name)
+    for (const { name, machine } of this.#copies.values()) if (inUse.has(machine)) throw sharedObject(name)
     const ended = new AbortController()
     const attached = { store, confirm, view: () => store.view(), ended: ended.signal }
     setMaxListeners(0, ended.signal)
@@ -85,13 +86,29 @@ export class OwnMachines {
     }
   }
 
+  /** Called after a promotion or demotion. */
+  roleChanged(): void {
+    this.#changes.releaseAt(0)
+  }
+
+  /** Asks the leader for its commit index, which it would otherwise hold back for up to 10 ms. */
+  hurry(wait: Wait): void {
+    if (this.#attached === undefined || this.#isHurrying) return
+    this.#isHurrying = true
+    const done = (): void => {
+      this.#isHurrying = false
+    }
+    this.#attached.confirm(wait).then(done, done)
+  }
+
   /** Ends the calls that wait for a name or a manager. */
   stop(): void {
     this.#changes.failAll(new SkeinError('ERR_SKEIN_STOPPED', 'this peer no longer runs as a manager', { what: 'manager' }))
   }
 
-  get isAttached(): boolean {
-    return this.#attached !== undefined
+  /** Undefined on a worker too. */
+  running(name: string): Copy | undefined {
+    return this.#attached && this.#copies.get(name)
   }
 
   /** The running manager. Waits during a promotion, and returns undefined on a worker. */
@@ -128,12 +145,12 @@ export class OwnMachines {
 const late = new SkeinError('ERR_SKEIN_TIMEOUT', 'the wait is over', { what: 'machine', timeoutMs: 0 })
 
 function start(copy: Copy, source: Source): void {
-  running.add(copy.machine)
-  source.ended.addEventListener('abort', () => running.delete(copy.machine), { once: true })
+  inUse.add(copy.machine)
+  source.ended.addEventListener('abort', () => inUse.delete(copy.machine), { once: true })
   copy.follow(source)
 }
 
-function inUse(name: string): SkeinError {
+function sharedObject(name: string): SkeinError {
   const words = `machine ${name}: this object already serves another name or manager; make a new object for each`
   return invalidOption('machines', words, name)
 }

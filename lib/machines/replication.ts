@@ -18,7 +18,7 @@ export function replicationOver(world: HandleWorld): Replication {
         const whole = checkMachine(`replicate ${name}`, machine)
         own?.add(name, whole)
       }
-      const copy = own?.isAttached === true ? own.get(name) : undefined
+      const copy = own?.running(name)
       await copy?.at(copy.lastIndex, () => undefined, head)
       return handleOf(world, name, codec) as Replicated<C, R, Q, A>
     },

@@ -1,6 +1,7 @@
 /** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
 import type { MachineAnswer } from '../api/machine-verbs.js'
 import { isError } from '../base/errors.js'
+import { messageBytesMax } from '../model/machine.js'
 import { decode, encode } from '../wire/codec.js'
 import { dismissPromise, wordsOf } from './failure.js'
 import { copyPlain, encodePlain, plainDataWords } from './plain-data.js'
@@ -28,7 +29,8 @@ export function resultOf(method: 'apply' | 'query', run: () => unknown): Result 
       return { type: 'threw', words: `${method} returned a promise; make it synchronous`, sizeBytes: opaqueBytes }
     const copied = copyPlain(own)
     if (copied.ok) return { type: 'value', value: copied.value, sizeBytes: copied.sizeBytes }
-    const words = `${method} ran, but its result cannot travel because it ${copied.why}; ${plainDataWords}`
+    const remedy = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataWords
+    const words = `${method} ran, but its result cannot travel because it ${copied.why}; ${remedy}`
     return { type: 'local', words, own, sizeBytes: opaqueBytes + copied.sizeBytes }
   } catch (own) {
     const code = isError(own) && 'code' in own && typeof own.code === 'string' ? { code: own.code.slice(0, 128) } : {}

@@ -77,6 +77,7 @@ async function tookPart(peer: PeerState): Promise<void> {
 export function settleRole(peer: PeerState): void {
   peer.theGossip().become(peer.known().role)
   peer.keyWork?.renewControlFile()
+  peer.machines.roleChanged()
   peer.eventSources?.roleMayHaveChanged()
 }
 
