@@ -29,7 +29,7 @@ export async function openHarness({
   const propose: Propose = async (data) => {
     log.push(data)
     const index = store.appliedIndex + 1
-    const outcome = store.apply(data, { index })
+    const outcome = store.apply(data, { index, term: 1 })
     store.applied(index)
     return outcome
   }

@@ -1,0 +1,11 @@
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import t from 'tap'
+import { read, root } from '../documents.js'
+
+t.test('ledger: prints what its README shows, and exits by itself', { timeout: 120_000 }, async (t) => {
+  const main = join(root, 'examples/ledger/main.mjs')
+  const { status, stdout, stderr } = spawnSync(process.execPath, [main], { encoding: 'utf8', timeout: 100_000 })
+  t.equal(status, 0, stderr)
+  t.equal(stdout, /\$ node main.mjs\n([^`]*)/.exec(read('examples/ledger/README.md'))?.[1])
+})
