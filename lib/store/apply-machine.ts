@@ -46,11 +46,14 @@ export function appendCommand(draft: Draft, { name, data }: OpOf<'machine.append
   draft.result = machine.id
 }
 
-/** @param why The reason that the last checkpoint failed, which only the leader knows. */
+/** @param why The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
 export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, why?: string): SkeinError | undefined {
   const size = tailBytes + data.length + commandExtraBytes
   if (size <= tailBytesMax) return undefined
-  const words = `machine ${name}: the commands since its last checkpoint fill ${tailBytesMax} bytes; ${why ?? 'try again after the next checkpoint'}`
+  const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`
+  if (why === undefined)
+    return new SkeinError('ERR_SKEIN_BUSY', `machine ${name}: ${full}; try again after the next one`, { limit: 'machine tail' })
+  const words = `${full}, and no new one can be taken: ${why}`
   return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
 }
 

@@ -60,9 +60,10 @@ t.test('the number of machines and the tail are limited', async (t) => {
   for (let count = 1; count < machinesMax; count++) await submit({ op: 'machine.open', name: `m${count}` })
   await t.rejects(submit({ op: 'machine.open', name: 'more' }), { code: 'ERR_SKEIN_TOO_LARGE', message: /machines.remove/ })
   t.equal(refuseFullTail({ ...record(), tailBytes: tailBytesMax - 65 }, data), undefined)
+  t.match(refuseFullTail({ ...record(), tailBytes: tailBytesMax }, data), { code: 'ERR_SKEIN_BUSY' })
   t.match(refuseFullTail({ ...record(), tailBytes: tailBytesMax - 64 }, data, 'why'), {
     code: 'ERR_SKEIN_TOO_LARGE',
-    message: /; why$/,
+    message: /: why$/,
   })
 })
 

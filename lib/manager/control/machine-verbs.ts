@@ -73,7 +73,8 @@ async function append(
   try {
     if (store.view().outcomeOf(requestId) === undefined) await prepare(world, checkpoints, name, data, left)
   } catch (error) {
-    if (!isOneOf(error, ['ERR_SKEIN_PRECONDITION', 'ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_TOO_LARGE'])) throw error
+    if (!isOneOf(error, ['ERR_SKEIN_PRECONDITION', 'ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_TOO_LARGE', 'ERR_SKEIN_BUSY']))
+      throw error
     // A refusal means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
     await world.linearizable(Math.max(left().deadlineMs, namingMs))
     if (store.view().outcomeOf(requestId) === undefined) throw error

@@ -22,6 +22,8 @@ interface Failure {
 
 /** How long a checkpoint waits for the copy to catch up. */
 const catchUpMs = 60_000
+/** More pieces in flight would delay the cluster's other writes. With fewer, large commands would fill the tail meanwhile. */
+const piecesAtOnce = 4
 /** After the app's snapshot failed, wait this long, or this many times as long as the attempt held up commands. */
 const [againMsMin, againFactor] = [1_000, 10]
 
@@ -75,11 +77,12 @@ export class Checkpoints {
     const { store, term } = this.#world
     const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
     const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
-    // One piece at a time, so that other writes get their turns.
+    const sent: Promise<unknown>[] = []
     for (const [number, data] of pieces.entries()) {
       const ops: MachineOp[] = [{ op: 'machine.piece', name, checkpoint, index, number, data }]
       if (number === pieces.length - 1) ops.push({ op: 'machine.switch', name, checkpoint, pieces: pieces.length })
-      await store.submit(ops, { by: 'leader', signal })
+      sent.push(store.submit(ops, { by: 'leader', signal }))
+      if (sent.length === piecesAtOnce || number === pieces.length - 1) await Promise.all(sent.splice(0))
     }
   }
 }
