@@ -40,6 +40,13 @@ t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60
   t.equal(stdout, 'true m1 hello\n')
 })
 
+t.test('the code of state-machines.md prints what its comments say', { timeout: 60_000 }, async (t) => {
+  const [code] = blocks(page('state-machines'), 'js')
+  const { status, stdout, stderr } = runBlock(t, 'state-machines', code as string)
+  t.equal(status, 0, stderr)
+  t.equal(stdout, 'true\n10\n990\n')
+})
+
 t.test('every JavaScript block parses', async (t) => {
   for (const path of documents) {
     for (const input of blocks(read(path), 'js')) {

@@ -2,9 +2,10 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { Ledger } from '../machines/ledger.js'
 import { freshDir, startPeer } from './support.js'
 
-/** Each holds one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
+/** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
 const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
 
 for (const [format, id, said] of [
@@ -52,4 +53,14 @@ t.test('a directory of format-3 keeps the rows that came with level 3', { timeou
   const events: string[] = []
   for await (const { kind, action, name } of peer.events({ since: new Date(0) })) events.push(`${kind} ${action} ${name}`)
   t.ok(events.includes('rollout completed web'))
+})
+
+t.test('a directory of format-4 keeps a machine: checkpoint, results and tail', { timeout: 120_000 }, async (t) => {
+  const dir = join(freshDir(t), 'm1')
+  cpSync(join(stored, 'format-4'), dir, { recursive: true })
+  const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
+  const ledger = await peer.replicate('ledger', machine)
+  t.same(await ledger.read(() => Object.fromEntries(machine.balances)), { ada: 8, bob: 3, eve: 1_100 })
+  t.equal(await ledger.propose({ to: 'ada', amount: 7 }, { requestId: 'first' }), 7)
+  t.match((await peer.machines.list()).items, { length: 1, 0: { name: 'ledger', tailCommands: 1_101 } })
 })

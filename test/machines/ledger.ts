@@ -18,7 +18,6 @@ export class Ledger implements StateMachine<Move, unknown, string, unknown> {
   readonly codec = { ...codec }
   /** Not part of the state: what happened to this object. */
   readonly applied: { readonly index: number; readonly term: number }[] = []
-  restores = 0
 
   apply({ to, amount }: Move, at: { readonly index: number; readonly term: number }): unknown {
     this.applied.push(at)
@@ -36,7 +35,6 @@ export class Ledger implements StateMachine<Move, unknown, string, unknown> {
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.restores++
     this.balances.clear()
     for await (const chunk of chunks) this.balances.set(...(JSON.parse(Buffer.from(chunk).toString()) as [string, number]))
   }

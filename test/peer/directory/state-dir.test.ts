@@ -172,6 +172,7 @@ t.test('the format names the oldest release that opens it, not the release that 
     [1, 1],
     [2, '2: start it with skein 0.2.0 or newer'],
     [3, '3: start it with skein 0.3.0 or newer'],
+    [4, '4: start it with skein 0.4.0 or newer'],
   ] as const) {
     await writeIdentity(dir, { ...identity, format })
     t.has(JSON.parse(readFileSync(`${dir.path}/identity.json`, 'utf8')), { format: stored })
