@@ -117,9 +117,17 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
   await become('worker')
   await t.rejects(b.balance(), { code: 'ERR_SKEIN_PRECONDITION' })
 
-  const compacted = () => (a.peer.metrics().skein_raft_snapshots_taken_total as number) > 0
-  let count = 1
-  for (; !compacted(); count += 2_000) await Promise.all(Array.from({ length: 2_000 }, () => a.ledger.propose(ada)))
+  // The log keeps 2,000 entries behind a snapshot, so only a later snapshot compacts it.
+  const proposeMany = (length: number) => Promise.all(Array.from({ length }, () => a.ledger.propose(ada)))
+  const snapshots = () => a.peer.metrics().skein_raft_snapshots_taken_total
+  await proposeMany(2_100)
+  await proposeMany(500) // lets a snapshot of an earlier index finish
+  const before = snapshots()
+  let count = 0
+  await eventually('a Raft snapshot', async () => {
+    count = Math.max(...((await proposeMany(25)) as number[]))
+    return snapshots() !== before
+  })
   await become('manager')
   t.equal(await b.balance(), count)
   t.equal(await b.ledger.propose(ada), count + 1)
