@@ -44,6 +44,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         membership,
         startupWatch,
         clock: peer.clock,
+        machines: peer.machines,
         self: () => peer.known(),
         tookPart: () => tookPart(peer),
         learn: (news) => peer.keyWork?.learn(news),
@@ -76,6 +77,7 @@ async function tookPart(peer: PeerState): Promise<void> {
 export function settleRole(peer: PeerState): void {
   peer.theGossip().become(peer.known().role)
   peer.keyWork?.renewControlFile()
+  peer.machines.roleChanged()
   peer.eventSources?.roleMayHaveChanged()
 }
 
