@@ -1,7 +1,6 @@
 /** What an app gets from an embedded peer. Options: --only locks,takeover,kv,idle --runs N --etcd PATH --format json. */
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { connect } from '../lib/index.js'
 import { AppProcesses } from '../test/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
@@ -16,6 +15,7 @@ const { format, runs } = readArguments(
   Object.entries(shared).flatMap(([name, value]) => [`--${name}`, value]),
   3,
 )
+const { connect }: typeof import('../lib/index.js') = await import(new URL('../npm/index.js', import.meta.url).href)
 const program = new URL('./apps/app.js', import.meta.url)
 const warmUpLocks = 700
 const rounded = (value: number): number => Math.round(value * 100) / 100

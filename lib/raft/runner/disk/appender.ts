@@ -42,8 +42,8 @@ export class Appender {
   readonly #hooks: AppenderHooks
   readonly #fsyncSeconds = new Tally()
   #queue: Job[] = []
-  /** Resolves with the next push. */
-  #pushed = deferred()
+  /** Resolves with the next push, if anything waits for one. */
+  #pushed: Deferred<void> | undefined
   #busy = false
   #running: Promise<void> | undefined
   #stopped = false
@@ -78,7 +78,8 @@ export class Appender {
       return
     }
     this.#queue.push({ type: 'append', message })
-    this.#pushed.resolve()
+    this.#pushed?.resolve()
+    this.#pushed = undefined
   }
 
   /** A new commit index needs no job if nothing waits before it or for it. The next write includes it. */
