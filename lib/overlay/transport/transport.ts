@@ -44,7 +44,7 @@ export interface Connection {
   open(user: ConnectionUser): void
   /** Never throws and never waits; after the end it does nothing. */
   send(message: Uint8Array): void
-  /** Holds back messages until the current tick ends, so that a burst of small messages costs one system call. */
+  /** Call before a small message. A burst of them is then held back until the tick ends, and costs one system call. */
   cork?(): void
   /** Flushes buffered messages and closes gracefully. At most 123 bytes of `reason` arrive. */
   close(reason: string): void

@@ -67,7 +67,7 @@ export class WsConnection implements Connection {
 
   cork(): void {
     if (this.#corks++ === 0) process.nextTick(this.#uncork)
-    // A lone message leaves at once, so that the other end works while this tick ends. The last tick predicts whether it is alone.
+    // A lone message leaves at once, so that the other end works meanwhile. The previous tick predicts whether more will follow.
     if ((this.#wasBurst || this.#corks > 1) && this.#tls.writableCorked === 0) this.#tls.cork()
   }
 

@@ -70,6 +70,31 @@ t.test('a non-ASCII close reason is truncated safely', async (t) => {
   await listener.close()
 })
 
+t.test('small and large messages arrive whole and in order, in both directions, corked or not', async (t) => {
+  const transport = new WsTransport({ clock: systemClock })
+  const taken = deferred<Connection>()
+  const listener = await transport.listen('127.0.0.1:0', server, taken.resolve)
+  const ends = [await transport.dial(listener.address, client, never), await taken.promise]
+  const messages = [0, 1, 125, 126, 2_048, 2_049, 65_536, 127, 5].map((size, at) => Buffer.alloc(size, at + 1))
+  const received = ends.map((end) => {
+    const got: Uint8Array[] = []
+    end.open({ message: (bytes) => got.push(bytes), drained: () => undefined, closed: () => undefined })
+    return got
+  })
+  for (const corks of [0, 1, messages.length, messages.length]) {
+    for (const end of ends) {
+      for (const [at, message] of messages.entries()) {
+        if (at < corks) end.cork?.()
+        end.send(message)
+      }
+    }
+    await until(() => received.every((got) => got.length === messages.length))
+    for (const got of received) t.ok(got.splice(0).every((bytes, at) => messages[at]!.equals(bytes)))
+  }
+  for (const end of ends) end.destroy()
+  await listener.close()
+})
+
 t.test('an address that no URL could hold is unreachable, and nothing worse', async (t) => {
   const { lookup } = dns
   t.teardown(() => {

@@ -90,6 +90,26 @@ t.test('a commit index alone is written only with the next batch or at shutdown'
   t.equal((await open(files)).contents.hardState?.commit, 3)
 })
 
+t.test('a commit index without responses needs no job, but never overtakes entries or a vote', async (t) => {
+  const { files, storage, appender, done } = await setUp(t)
+  const commit = (term: number, index: number) =>
+    appender.push(makeMessage('MsgStorageAppend', 1, APPEND_THREAD, term, { vote: 1, commit: index }))
+  appender.push(write(1, 1, { vote: 1, entries: [entry(1)] }))
+  appender.kick()
+  await done()
+  commit(1, 1)
+  t.same([appender.queued, storage.initialState().hardState?.commit], [0, 1])
+  appender.push(write(2, 0, { entries: [entry(2)] }))
+  appender.kick()
+  commit(1, 2)
+  t.same([appender.queued, storage.initialState().hardState?.commit], [1, 1], 'entry 2 is not durable yet')
+  await done()
+  await new Promise((resolve) => setImmediate(resolve))
+  t.equal((await open(files)).contents.hardState?.commit, 1)
+  commit(2, 2)
+  t.equal(appender.queued, 1, 'a new term is written')
+})
+
 t.test('a vote is written before it is given', async (t) => {
   const { files, appender, log, done } = await setUp(t)
   appender.push(write(1, 5, { vote: 3 }))
