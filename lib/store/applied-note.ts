@@ -13,7 +13,7 @@ import { forgetTables, tablesRoot } from './forget-tables.js'
 
 const key = makeKey(tablesRoot, 'noted')
 /** Updates within this time share one write. */
-const writeDelayMs = 250
+const writeDelayMs = 50
 const noteBytesMax = 64
 
 export class AppliedNote {
