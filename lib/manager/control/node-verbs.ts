@@ -3,6 +3,7 @@
 import type { ControlVerbs } from '../../api/control.js'
 import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import { levelOf } from '../../model/level.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
 import { resolveNode } from '../../store/index.js'
@@ -55,7 +56,7 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
       const record = resolveNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return shown(record.id)
       if (role === 'worker') world.checkDemotable(record)
-      else checkPromotable(record)
+      else checkPromotable(record, levelOf(view().cluster))
       await submit([{ op: 'node.desire', id: record.id, role }], head)
       return shown(record.id)
     },

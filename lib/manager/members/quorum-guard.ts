@@ -1,5 +1,6 @@
 /** Refuses removals, demotions and promotions that could cost the quorum. Pure. */
 import { SkeinError } from '../../base/errors.js'
+import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import type { ConfState } from '../../raft/core/state.js'
 import { mayRemoveVoter } from './roles.js'
@@ -47,11 +48,17 @@ export function checkDemotable({ name, raftId }: Node, { conf, reachable, voters
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export function checkPromotable({ name, state, address }: Node): void {
+/** @param level The cluster's level. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function checkPromotable(node: Node, level: number): void {
+  const { name, state, address } = node
   if (state === 'down') {
     const words = `node ${name} is down, and could not become a manager: bring it back first`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down' })
+  }
+  const software = softwareOf(node)
+  if (software !== undefined && software.level < level) {
+    const words = `node ${name} runs release ${software.version}, which cannot manage a cluster at level ${level}: upgrade it first`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
   }
   if (address !== '') return
   const words = `node ${name} only dials out, and the others dial a manager: start it with an address to listen on first`

@@ -56,20 +56,26 @@ t.test('a refused demotion reports the remaining, reachable and required voters'
 t.test('neither a node that is down nor one that only dials out can be promoted', async (t) => {
   const worker = node({ role: 'worker' })
   t.equal(
-    refusal(() => checkPromotable(worker)),
+    refusal(() => checkPromotable(worker, 4)),
     undefined,
   )
   t.match(
-    refusal(() => checkPromotable({ ...worker, state: 'down' })),
+    refusal(() => checkPromotable({ ...worker, state: 'down' }, 4)),
     { code: 'ERR_SKEIN_PRECONDITION', message: /down/ },
   )
   t.match(
-    refusal(() => checkPromotable({ ...worker, address: '' })),
+    refusal(() => checkPromotable({ ...worker, address: '' }, 4)),
     {
       code: 'ERR_SKEIN_PRECONDITION',
       message: /listen/,
     },
   )
+})
+
+t.test("a worker whose release is below the cluster's level cannot be promoted", async (t) => {
+  const old = node({ role: 'worker', description: { software: { version: '0.3.0', level: 3 } } as Node['description'] })
+  t.doesNotThrow(() => checkPromotable(old, 3))
+  t.throws(() => checkPromotable(old, 4), { code: 'ERR_SKEIN_PRECONDITION', message: /release 0.3.0.*upgrade it first/ })
 })
 
 t.test('removal is refused for the leader and if it would lose the quorum', async (t) => {
