@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { types } from 'node:util'
 import type { StateMachine } from '../api/machine-types.js'
-import { abortable } from '../base/abort.js'
+import { abortable, whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { checkpointBytesMax } from '../model/machine.js'
 import { dismissPromise } from './failure.js'
@@ -28,17 +28,18 @@ export async function takeSnapshot(
 ): Promise<readonly Uint8Array[]> {
   const writer = new PieceWriter()
   writer.add(results.save())
-  const silent = new AbortController()
-  const over = AbortSignal.any([signal, silent.signal])
+  // `AbortSignal.any` would leave an entry in the manager's signal for every checkpoint.
+  const over = new AbortController()
+  const unwatch = whenAborted(signal, () => over.abort())
   let heardMs = clock.now()
   const cancel = clock.every(snapshotSilenceMs / 10, () => {
-    if (clock.now() - heardMs >= snapshotSilenceMs) silent.abort()
+    if (clock.now() - heardMs >= snapshotSilenceMs) over.abort()
   })
   const collect = async (): Promise<void> => {
     const chunks: unknown = machine.snapshot()
     if (dismissPromise(chunks) || types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
     for await (const chunk of inTurns(chunks as AsyncIterable<unknown>, clock)) {
-      if (over.aborted) return
+      if (over.signal.aborted) return
       if (!types.isUint8Array(chunk)) throw new Error(`expected each chunk as a Uint8Array, got ${typeof chunk}`)
       if (writer.sizeBytes + lengthBytes + chunk.length > checkpointBytesMax)
         throw new Error(`the state is larger than ${checkpointBytesMax} bytes`)
@@ -47,12 +48,13 @@ export async function takeSnapshot(
     }
   }
   try {
-    await abortable(collect(), over, 'snapshot')
+    await abortable(collect(), over.signal, 'snapshot')
     return writer.finish()
   } catch (error) {
-    throw silent.signal.aborted ? new Error(`it yielded nothing for ${snapshotSilenceMs} ms`) : error
+    throw over.signal.aborted && !signal.aborted ? new Error(`it yielded nothing for ${snapshotSilenceMs} ms`) : error
   } finally {
     cancel()
+    unwatch()
   }
 }
 
