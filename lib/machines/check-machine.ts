@@ -39,6 +39,10 @@ export function checkMachine(option: string, value: unknown): AnyMachine {
   for (const method of ['apply', 'query'] as const)
     if (types.isAsyncFunction(machine[method]))
       throw invalidOption(option, `${option}: ${method} is async; make it synchronous`, undefined)
+  // Calling a generator does not run its body, so the copy would silently keep its old state.
+  for (const method of ['apply', 'query', 'restore'] as const)
+    if (types.isGeneratorFunction(machine[method]))
+      throw invalidOption(option, `${option}: ${method} is a generator; remove the *, which only snapshot may have`, undefined)
   return value as AnyMachine
 }
 
