@@ -164,8 +164,8 @@ export class Copy {
     const source = this.#source
     const record = source?.view().machines.get(this.name)
     if (source === undefined || record === undefined) throw this.#stopped()
-    this.#position ??= { id: record.id, index: record.id }
-    const { index } = this.#position
+    // A new object gets no position here. It restores the first checkpoint, which another leader may write from another state.
+    const index = this.#position?.index ?? record.id
     this.#inside = 'snapshot'
     try {
       return { index, pieces: await takeSnapshot(this.machine, this.#results, this.#clock, source.ended) }

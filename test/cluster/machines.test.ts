@@ -1,5 +1,6 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { connect, createPeer, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../lib/index.js'
 import { codec, Ledger, large } from '../machines/ledger.js'
@@ -168,18 +169,47 @@ t.test('two machines are separate, and one can be removed', async (t) => {
   t.equal(await ledger.propose(ada), 2)
 })
 
-t.test('a snapshot that throws is logged, and commands go on', async (t) => {
-  const [machine, errors] = [new Ledger(), [] as string[]]
-  machine.snapshot = () => {
-    throw new Error('out of ink')
-  }
+t.test('a snapshot that throws is logged, and refuses only the commands of a new machine', async (t) => {
+  const [machine, broken, errors] = [new Ledger(), new Ledger(), [] as string[]]
   const logger = { debug() {}, info() {}, warn() {}, error: (_: object, words: string) => void errors.push(words) }
   const dir = freshDir(t)
   const first = await start(t, { dir, logger }, machine)
-  t.equal(await first.ledger.propose(ada), 1)
+  await first.ledger.propose(ada)
+  machine.snapshot = broken.snapshot = () => {
+    throw new Error('out of ink')
+  }
+  await first.ledger.propose(large)
+  t.equal(await first.ledger.propose(ada), 2)
   t.match(errors, [/^machine ledger: snapshot failed: out of ink; correct the machine/])
+  const refusal = { code: 'ERR_SKEIN_MACHINE_FAILED', message: /out of ink/, detail: { step: 'snapshot' } }
+  await t.rejects((await first.peer.replicate('broken', broken)).propose(ada), refusal)
   await first.peer.stop()
-  t.equal(await (await start(t, { dir })).balance(), 1)
+  t.equal(await (await start(t, { dir })).balance(), 2)
+})
+
+t.test('the first commands wait for the initial checkpoint, and keep their order', async (t) => {
+  const machine = new Ledger()
+  let finish = () => {}
+  const finished = new Promise<void>((resolve) => {
+    finish = resolve
+  })
+  machine.snapshot = async function* () {
+    yield* await finished.then(() => [])
+  }
+  const { peer, ledger } = await start(t, { dir: freshDir(t) }, machine)
+  await t.rejects(ledger.propose(ada, { deadlineMs: 300 }), { code: 'ERR_SKEIN_BUSY', message: /initial state is not stored/ })
+  finish()
+  t.equal(await ledger.propose(ada), 1)
+
+  const [other, results] = [await peer.replicate('other', new Ledger()), [] as Promise<unknown>[]]
+  while (results.length < 200) {
+    results.push(other.propose(ada))
+    await setImmediate()
+  }
+  t.same(
+    await Promise.all(results),
+    results.map((_, at) => at + 1),
+  )
 })
 
 t.test('a restore that throws or hangs stops only the machine', async (t) => {
@@ -216,6 +246,7 @@ t.test('mistakes are refused before anything is written', async (t) => {
     [() => peer.replicate('', machine), 'INVALID_OPTION', /name of a machine/],
     [() => peer.replicate('a', undefined as never), 'INVALID_OPTION', /codec/],
     [() => peer.replicate('a', Object.assign(new Ledger(), { apply: async () => 1 })), 'INVALID_OPTION', /apply is async/],
+    [() => peer.replicate('a', Object.assign(new Ledger(), { async *restore() {} })), 'INVALID_OPTION', /restore is a generator/],
     [() => peer.replicate('a', machine), 'INVALID_OPTION', /already serves/],
     [() => peer.replicate('ledger', new Ledger()), 'ALREADY_EXISTS', /another object/],
     [() => ledger.propose(ada, { deadline: 1 } as never), 'INVALID_OPTION', /did you mean deadlineMs/],

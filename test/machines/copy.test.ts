@@ -94,6 +94,16 @@ t.test('chunks keep their boundaries across pieces', async (t) => {
   }
 })
 
+t.test('a leader whose first checkpoint was lost starts from that of the next leader', async (t) => {
+  const next = await leader()
+  const deposed = host(next.store, next.clock)
+  deposed.machine.balances.set('ada', 100)
+  await deposed.copy.capture(wait)
+  await (await next.capture())()
+  await next.append('ada')
+  t.equal((await deposed.current()).get('ada'), 1)
+})
+
 t.test('a snapshot that hangs holds up commands only until it is abandoned', async (t) => {
   const { machine, copy, clock, append, current } = await leader()
   machine.snapshot = async function* () {

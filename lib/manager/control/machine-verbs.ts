@@ -85,7 +85,7 @@ async function append(
   return outcome ?? (await store.submit([{ op: 'machine.append', name, data }], { requestId, by, deadlineMs, signal }))
 }
 
-/** Creates the machine's record if necessary, and refuses a command that this leader could not apply. */
+/** Opens a new machine, and refuses a command that this leader could not apply. */
 async function prepare(
   world: MachineWorld,
   checkpoints: Checkpoints,
@@ -95,34 +95,50 @@ async function prepare(
 ): Promise<void> {
   const { store, clock } = world
   const copy = await copyOf(world, name, left())
-  try {
-    await copy.at(0, () => undefined, left())
-  } catch (error) {
-    if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onLeader(world, error)
-    // Callers would take a timeout for an unknown outcome.
-    throw onLeader(world, new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine' }))
-  }
+  await checkSound(world, copy, left())
   try {
     copy.machine.codec.decode(ownBytes(data))
   } catch (cause) {
     const words = `codec.decode threw on the leader: ${wordsOf(cause)}; nothing was written. Use the same codec everywhere`
     throw machineFailed(name, 'decode', words, { cause })
   }
-  if (store.view().machines.get(name) === undefined) {
-    const { deadlineMs, signal } = left()
-    await store.submit([{ op: 'machine.open', name }], { by: 'leader', deadlineMs, signal })
+  const record = () => store.view().machines.get(name)
+  const opening = checkpoints.open(copy)
+  if (opening !== undefined) {
+    const term = world.term()
+    if (await settlesWithin(opening, clock, left().deadlineMs)) await opening
+    if (term.aborted) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads', { leader: undefined })
+    // Without a checkpoint, each manager would apply the command to its own initial state.
+    if (record()?.checkpoint === undefined) throw notOpen(name, checkpoints.failureOf(name))
+    await checkSound(world, copy, left())
   }
   const writing = checkpoints.look(copy)
-  const record = () => store.view().machines.get(name)
   const refusal = () => {
     const now = record()
     return now && refuseFullTail(now, data, checkpoints.failureOf(name))
   }
-  // The first command waits for the initial checkpoint, and a full tail waits for the checkpoint that empties it.
-  if (writing !== undefined && (record()?.lastIndex === record()?.id || refusal() !== undefined))
-    await settlesWithin(writing, clock, left().deadlineMs / 2)
+  // A full tail waits for the checkpoint that empties it.
+  if (writing !== undefined && refusal() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
   const error = refusal()
   if (error !== undefined) throw error
+}
+
+/** Waits while the leader's copy restores, and throws if the copy has stopped. */
+async function checkSound(world: MachineWorld, copy: Copy, head: CallHead): Promise<void> {
+  try {
+    await copy.at(0, () => undefined, head)
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onLeader(world, error)
+    // Callers would take a timeout for an unknown outcome.
+    throw onLeader(world, new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine' }))
+  }
+}
+
+/** @param why The error of the app's snapshot. Without one, the checkpoint is on its way. */
+function notOpen(name: string, why: string | undefined): SkeinError {
+  if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: name, step: 'snapshot' })
+  const words = `machine ${name}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
+  return new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'machine checkpoint' })
 }
 
 /** The answer to a command that is committed. */

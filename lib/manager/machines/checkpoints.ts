@@ -30,6 +30,7 @@ const [againMsMin, againFactor] = [1_000, 10]
 export class Checkpoints {
   readonly #world: CheckpointWorld
   readonly #writing = new Map<string, Promise<void>>()
+  readonly #opening = new Map<string, Promise<void>>()
   readonly #failures = new Map<string, Failure>()
 
   constructor(world: CheckpointWorld) {
@@ -42,19 +43,36 @@ export class Checkpoints {
   }
 
   /**
-   * Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects.
-   * A new machine gets a checkpoint of its initial state, so that every copy starts from the same bytes.
+   * Tries to give a new machine its record and a checkpoint of its initial state. Returns undefined once it has both.
+   * Concurrent proposals share one attempt, so they continue in their order of arrival.
    */
+  open(copy: Copy): Promise<void> | undefined {
+    const { name } = copy
+    if (!this.#opening.has(name) && this.#world.store.view().machines.get(name)?.checkpoint === undefined) {
+      const opening = this.#open(copy).finally(() => this.#opening.delete(name))
+      this.#opening.set(name, opening)
+    }
+    return this.#opening.get(name)
+  }
+
+  /** Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects. */
   look(copy: Copy): Promise<void> | undefined {
     const { store, clock } = this.#world
     const { name } = copy
     const record = store.view().machines.get(name)
     if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
-    const isDue = isCheckpointDue(record) || (record.checkpoint === undefined && record.tailCommands === 0)
+    const isDue = record.checkpoint === undefined || isCheckpointDue(record)
     if (!isDue || clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)) return undefined
     const writing = this.#attempt(copy).finally(() => this.#writing.delete(name))
     this.#writing.set(name, writing)
     return writing
+  }
+
+  async #open(copy: Copy): Promise<void> {
+    const { store } = this.#world
+    const { name } = copy
+    if (store.view().machines.get(name) === undefined) await store.submit([{ op: 'machine.open', name }], { by: 'leader' })
+    await this.look(copy)
   }
 
   async #attempt(copy: Copy): Promise<void> {
