@@ -4,8 +4,9 @@ import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import { momentOf } from '../base/moment.js'
+import { beat } from './heartbeats.js'
 import type { Reporter } from './reporter.js'
-import { pauseOrThrow, within } from './waits.js'
+import { within } from './waits.js'
 import type { Worker } from './worker.js'
 
 export interface SessionParts {
@@ -20,9 +21,6 @@ export interface SessionParts {
 
 const openTimeoutMs = 5_000
 const reportTimeoutMs = 10_000
-const beatTimeoutLeastMs = 1_000
-/** Lower bound for the heartbeat period that a manager asks for. Prevents a tight loop. */
-const heartbeatLeastMs = 10
 
 /** Registers the node. @throws as SessionApi.open, ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED */
 export async function openSession(parts: SessionParts, hello: SessionHello, signal: AbortSignal): Promise<SessionOpened> {
@@ -50,22 +48,6 @@ export async function liveSession(parts: SessionParts, opened: SessionOpened, si
     signal.removeEventListener('abort', end)
     over.abort()
     await Promise.allSettled(duties)
-  }
-}
-
-async function beat(
-  { api, clock, node, worker }: SessionParts,
-  { session, heartbeatMs }: SessionOpened,
-  signal: AbortSignal,
-): Promise<never> {
-  let periodMs = heartbeatMs
-  for (;;) {
-    await pauseOrThrow(clock, Math.max(heartbeatLeastMs, periodMs), signal)
-    const timeoutMs = Math.max(beatTimeoutLeastMs, 2 * periodMs)
-    const sent = momentOf(clock)
-    const answer = await within(clock, timeoutMs, api.beat(node, session), signal, 'heartbeat')
-    if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
-    periodMs = answer.heartbeatMs
   }
 }
 

@@ -27,13 +27,15 @@ export async function within<T>(
   what: string,
 ): Promise<T> {
   const late = deferred<never>()
-  const cancel = afterFairly(clock, timeoutMs, () =>
-    late.reject(new SkeinError('ERR_SKEIN_TIMEOUT', `${what}: no answer within ${timeoutMs} ms`, { what, timeoutMs })),
-  )
+  const cancel = afterFairly(clock, timeoutMs, () => late.reject(noAnswer(what, timeoutMs)))
   try {
     const answer = Promise.race([work, late.promise])
     return await (signal === undefined ? answer : abortable(answer, signal, what))
   } finally {
     cancel()
   }
+}
+
+export function noAnswer(what: string, timeoutMs: number): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', `${what}: no answer within ${timeoutMs} ms`, { what, timeoutMs })
 }

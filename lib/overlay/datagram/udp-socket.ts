@@ -1,4 +1,5 @@
 import { createSocket, type Socket } from 'node:dgram'
+import dns from 'node:dns'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { isIP } from 'node:net'
@@ -10,6 +11,8 @@ import { HostAddresses } from './host-addresses.js'
 
 /** Kernel buffer for packets that arrive while the event loop is busy. Holds about 2,000 packets. */
 const receiveBufferBytes = 1024 * 1024
+/** Further addresses are parsed for each packet. */
+const literalsMax = 256
 
 /** Families of IP that a socket reaches; 0: both. */
 type Family = 0 | 4 | 6
@@ -26,6 +29,8 @@ export class UdpSocket implements DatagramSocket {
   readonly #hosts: HostAddresses
   /** True for an IPv6 socket, including a dual-stack socket. */
   readonly #isSix: boolean
+  /** The targets of addresses that name no host and no zone, and so never change. */
+  readonly #literals = new Map<string, HostPort>()
   #closed: Promise<void> | undefined
 
   private constructor(socket: Socket, host: string) {
@@ -49,10 +54,17 @@ export class UdpSocket implements DatagramSocket {
   static async bind(address: string): Promise<UdpSocket> {
     const { host, port } = parseListen(address)
     const family = host.includes(':') ? 6 : 4
-    const socket = createSocket({ type: `udp${family}`, recvBufferSize: receiveBufferBytes })
+    let isBound = false
+    const socket = createSocket({
+      type: `udp${family}`,
+      recvBufferSize: receiveBufferBytes,
+      // `send` passes only IP addresses, which Node would examine again and hand over a tick later.
+      lookup: (name, options, done) => (isBound ? done(null, name, family) : dns.lookup(name, options, done)),
+    })
     try {
       socket.bind({ port, address: host, exclusive: true })
       await once(socket, 'listening')
+      isBound = true
     } catch (error) {
       socket.close()
       throw bindError(address, error)
@@ -69,7 +81,7 @@ export class UdpSocket implements DatagramSocket {
 
   send(address: string, bytes: Uint8Array): boolean {
     if (this.#closed !== undefined) return false
-    const target = this.#targetOf(address)
+    const target = this.#literals.get(address) ?? this.#targetOf(address)
     if (target === undefined) {
       this.localFaults++
       return false
@@ -91,7 +103,9 @@ export class UdpSocket implements DatagramSocket {
     const host = plain(found)
     const isFour = isIP(host) === 4
     if (this.#family === (isFour ? 6 : 4)) return undefined
-    return { host: isFour && this.#isSix ? `::ffff:${host}` : host, port: target.port }
+    const converted = { host: isFour && this.#isSix ? `::ffff:${host}` : host, port: target.port }
+    if (found === target.host && !found.includes('%') && this.#literals.size < literalsMax) this.#literals.set(address, converted)
+    return converted
   }
 
   close(): Promise<void> {
