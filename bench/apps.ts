@@ -92,8 +92,8 @@ async function idleRows(): Promise<readonly Row[]> {
     const [ours, bare] = await Promise.all([embedding.call('usage'), alone.call('usage')])
     return { cpuMs: ours.cpuMs - bare.cpuMs, megabytes: ours.megabytes - bare.megabytes }
   }
-  await setTimeout(11_000) // V8 collects the garbage of the start after about 8 s
-  const [before, forMs] = [await extra(), 4_000 * runs]
+  await setTimeout(19_000) // V8 collects the garbage of the start after 8 s, or after 16 s
+  const [before, forMs] = [await extra(), 5_000 * runs]
   await setTimeout(forMs)
   const after = await extra()
   return [
