@@ -91,7 +91,7 @@ export class OwnMachines {
     this.#changes.releaseAt(0)
   }
 
-  /** Asks the leader for its commit index, which it would otherwise hold back for up to 10 ms. */
+  /** Asks the leader for its commit index, which it would otherwise hold back for a moment. */
   hurry(wait: Wait): void {
     if (this.#attached === undefined || this.#isHurrying) return
     this.#isHurrying = true

@@ -3,6 +3,7 @@
  * The note is written late and not synced, so it is never ahead of the log. A log that ends before the noted index has lost
  * entries.
  */
+import { Allowance } from '../base/allowance.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { isSkeinError } from '../base/errors.js'
@@ -14,6 +15,8 @@ import { forgetTables, tablesRoot } from './forget-tables.js'
 const key = makeKey(tablesRoot, 'noted')
 /** Updates within this time share one write. */
 const writeDelayMs = 50
+/** The delay under lasting load, where twenty writes a second would slow the cluster's writes by a few percent. */
+const busyDelayMs = 500
 const noteBytesMax = 64
 
 export class AppliedNote {
@@ -22,6 +25,7 @@ export class AppliedNote {
   readonly #ended = deferred<unknown>()
   /** The index noted before this process started, or 0 if there is no readable note. */
   readonly foundIndex: number
+  readonly #quickWrites = new Allowance(20, 1)
   #index: number
   #writtenIndex: number
   #cancelTimer: (() => void) | undefined
@@ -51,7 +55,9 @@ export class AppliedNote {
   reached(index: number): void {
     this.#index = Math.max(index, this.#index)
     if (this.#isOver || this.#index === this.#writtenIndex) return
-    this.#cancelTimer ??= this.#clock.after(writeDelayMs, () => this.#write())
+    if (this.#cancelTimer !== undefined) return
+    const delayMs = this.#quickWrites.take(this.#clock.now()) ? writeDelayMs : busyDelayMs
+    this.#cancelTimer = this.#clock.after(delayMs, () => this.#write())
   }
 
   /** Writes the pending index. Idempotent. The caller owns the storage and closes it. */

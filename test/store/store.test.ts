@@ -99,6 +99,20 @@ t.test('the applied index is written after a short delay, once for several entri
   t.equal(storage.batches.length, 2)
 })
 
+t.test('lasting writes are noted less often, and the last index is noted all the same', async (t) => {
+  const storage = new RecordingStorage()
+  const { store, clock, submit } = await openHarness({ storage })
+  for (let count = 0; count < 200; count++) {
+    await submit(put('a'))
+    clock.advance(50)
+    await storage.settled()
+  }
+  t.ok(storage.batches.length > 20 && storage.batches.length < 60, `${storage.batches.length} notes in 10 s`)
+  clock.advance(500)
+  await storage.settled()
+  t.equal((await openHarness({ storage })).store.reachedIndex, store.appliedIndex)
+})
+
 t.test('a failed write is reported through ended, and closing still works', async (t) => {
   const storage = new RecordingStorage()
   const { store, clock, submit } = await openHarness({ storage })

@@ -46,7 +46,7 @@ const holdMs = 3
  * How long a straggler's appends are gathered into one frame and one sync. A shorter time saves little with a single client. A
  * longer time delays a commit more when a member of the quorum stalls.
  */
-const stragglerHoldMs = 10
+const stragglerHoldMs = 20
 /** This many entries are worth a frame and a sync. Under heavy load nothing is held, so any follower can cover another's pause. */
 const worthEntries = 16
 

@@ -55,7 +55,7 @@ t.test('a follower that the quorum does not need gets several entries in one fra
     t.same([exchange(2), exchange(3)], [[1], []])
     t.equal(leader.committed, leader.node.lastIndex(), 'no commit waits for the clock')
   }
-  clock.advance(10)
+  clock.advance(20)
   t.same(exchange(3), [4])
   for (let count = 0; count < 16; count++) {
     write()
@@ -70,7 +70,7 @@ t.test('a straggler takes the place of a follower that stalls, after one hold', 
   exchange(2)
   exchange(3)
   write()
-  clock.advance(10)
+  clock.advance(20)
   t.same(exchange(3), [1])
   t.equal(leader.committed, leader.node.lastIndex())
   write()
