@@ -3,13 +3,14 @@ import type { WebSocket } from 'ws'
 import { messageOf } from '../../base/errors.js'
 import { bindingBytes, type LinkSide } from '../../security/index.js'
 import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
+import { PlainFrames, plainFrame } from './ws-frames.js'
 
 /** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */
 const bindingLabel = 'EXPORTER-Channel-Binding'
 /** `ws` writes a frame's head and its payload as two chunks. Up to this size, copying both into one chunk costs less. */
 const smallBytesMax = 2048
 
-/** An upgraded socket. `ws` reads it, and writes all but small messages. */
+/** An upgraded socket. Plain frames take the short way of `ws-frames`, and `ws` handles all others. */
 export class WsConnection implements Connection {
   readonly remote: string
   readonly certificate: Uint8Array | undefined
@@ -35,11 +36,30 @@ export class WsConnection implements Connection {
     this.#side = side
     // Pause until `open` supplies a receiver.
     socket.pause()
-    socket.on('message', (data) => this.#user?.message(data as Buffer))
+    this.#read((message) => this.#user?.message(message))
     socket.on('error', (error) => {
       this.#fault = error
     })
     socket.once('close', (code, reason) => this.#closed(code, reason.toString()))
+  }
+
+  /** Stands in for the reader of `ws` until a frame is not plain, which is usually the close frame. */
+  #read(take: (message: Buffer) => void): void {
+    const tls = this.#tls
+    const [general, ...others] = tls.listeners('data') as ((chunk: Buffer) => void)[]
+    if (general === undefined || others.length > 0) {
+      this.#socket.on('message', take) // this version of `ws` reads in another way
+      return
+    }
+    const frames = new PlainFrames(this.#side === 'dialler' ? 'acceptor' : 'dialler', take)
+    const plain = (chunk: Buffer): void => {
+      const rest = frames.add(chunk)
+      if (rest === undefined || tls.destroyed) return
+      this.#socket.on('message', take)
+      tls.on('data', general).off('data', plain)
+      general.call(tls, rest)
+    }
+    tls.on('data', plain).off('data', general)
   }
 
   get bufferedBytes(): number {
@@ -56,7 +76,7 @@ export class WsConnection implements Connection {
   send(message: Uint8Array): void {
     // Without compression `ws` queues nothing, so both ways keep their order.
     if (message.length <= smallBytesMax && this.#socket.readyState === this.#socket.OPEN)
-      this.#tls.write(binaryFrame(message, this.#side), this.#written)
+      this.#tls.write(plainFrame(message, this.#side), this.#written)
     else this.#socket.send(message, { binary: true }, this.#written)
   }
 
@@ -96,20 +116,6 @@ export class WsConnection implements Connection {
     }
     this.#user?.closed(this.#end)
   }
-}
-
-/** A final binary frame of less than 64 KiB (RFC 6455 §5.2). A dialler's mask is zero: see `WsTransport.dial`. */
-function binaryFrame(message: Uint8Array, side: LinkSide): Buffer {
-  const isShort = message.length < 126
-  const lengthEnd = isShort ? 2 : 4
-  const start = side === 'dialler' ? lengthEnd + 4 : lengthEnd
-  const frame = Buffer.allocUnsafe(start + message.length)
-  frame[0] = 0x82
-  frame[1] = (side === 'dialler' ? 0x80 : 0) | (isShort ? message.length : 126)
-  if (!isShort) frame.writeUInt16BE(message.length, 2)
-  for (let at = lengthEnd; at < start; at++) frame[at] = 0
-  frame.set(message, start)
-  return frame
 }
 
 /** The longest reason in a close frame (RFC 6455 §5.5). Counted in bytes, as a reason may quote non-ASCII text from the peer. */

@@ -120,18 +120,14 @@ export class Segment {
     const sizeBytes = allocated - this.#sizeBytes
     const bytes = this.#scratch.take(sizeBytes).subarray(0, sizeBytes)
     const crc = writeRecord(bytes, payload, this.#crc)
-    await this.#writeDurably(bytes)
+    await (this.#file.writeDurably?.(bytes, this.#sizeBytes) ?? this.#writeAndSync(bytes))
     this.#allocatedBytes = Math.max(this.#allocatedBytes, allocated)
     this.#sizeBytes = end
     this.#crc = crc
     this.records++
   }
 
-  async #writeDurably(bytes: Uint8Array): Promise<void> {
-    if (this.#file.writeDurably !== undefined) {
-      await this.#file.writeDurably(bytes, this.#sizeBytes)
-      return
-    }
+  async #writeAndSync(bytes: Uint8Array): Promise<void> {
     await this.#file.write(bytes, this.#sizeBytes)
     await this.#file.sync()
   }
