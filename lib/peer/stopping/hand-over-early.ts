@@ -1,4 +1,4 @@
-/** Passes leadership on before a stopping leader's tasks stop. The app's leader work would otherwise pause until they have. */
+/** Passes leadership on before a stopping leader's tasks and parts stop. The app's leader work would otherwise pause meanwhile. */
 import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
@@ -6,6 +6,8 @@ import type { Manager } from '../../manager/index.js'
 
 /** After this time the peer stops without a session, and the new leader learns of the stop from gossip. */
 const sessionWithinMs = 1_000
+/** Without tasks the session only carries the farewell. A longer wait would delay managers that stop together. */
+const farewellWithinMs = 200
 const lookEveryMs = 10
 
 /** Never rejects. @param deserted Aborts when too few managers remain to answer. */
@@ -15,11 +17,11 @@ export async function handOverEarly(
   clock: Clock,
   deserted: AbortSignal,
 ): Promise<void> {
-  if (!manager?.leading || agent === undefined || agent.reserved().tasks === 0) return
+  if (!manager?.leading || agent === undefined) return
   const { session: old } = agent
   await manager.handOver()
   // The agent needs a session with the new leader to report the end of its tasks.
   const hasSession = (): boolean => manager.leading || (agent.session !== undefined && agent.session !== old)
-  const endMs = clock.now() + sessionWithinMs
+  const endMs = clock.now() + (agent.reserved().tasks === 0 ? farewellWithinMs : sessionWithinMs)
   while (!hasSession() && clock.now() < endMs && !deserted.aborted) await pause(clock, lookEveryMs)
 }
