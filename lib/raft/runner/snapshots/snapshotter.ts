@@ -18,10 +18,8 @@ const awaitedBytesMax = 256 * 1024 * 1024
 const smallStateBytes = 1024 * 1024
 /** Lower bound of the random factor on the snapshot interval. Without jitter, all peers would pause at the same entry. */
 const shortestWait = 0.75
-/** The least time between early snapshots. Less would slow down writes, and more would lengthen the replay after a crash. */
+/** The least time between early snapshots, for each MiB of state. Less would slow down writes, and more would lengthen the replay after a crash. */
 const earlyAfterMs = 2_000
-/** Added for each further MiB of state, so that early snapshots take less than 1 % of a core. */
-const earlyPerMebibyteMs = 4_000
 
 export interface SnapshotterParts {
   readonly disk: RaftDisk
@@ -174,7 +172,7 @@ export class Snapshotter {
   #weigh(sizeBytes: number): void {
     const { everyBytes, applier } = this.#parts
     this.#worthBytes = sizeBytes <= smallStateBytes ? 0 : applier.appliedBytes + Math.min(sizeBytes / 8, everyBytes)
-    this.#early.atMs += earlyPerMebibyteMs * Math.max(0, sizeBytes / smallStateBytes - 1)
+    this.#early.atMs += earlyAfterMs * Math.max(0, sizeBytes / smallStateBytes - 1)
   }
 
   #scheduleAfter(index: number): void {
