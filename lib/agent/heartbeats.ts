@@ -3,8 +3,7 @@ import { abortable } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { momentOf } from '../base/moment.js'
-import { afterFairly } from '../overlay/transport/lateness.js'
-import { noAnswer } from './waits.js'
+import { afterFairly, noAnswer } from '../overlay/transport/lateness.js'
 import type { Worker } from './worker.js'
 
 interface BeatParts {

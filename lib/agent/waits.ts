@@ -1,8 +1,7 @@
 import { abortable } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
-import { SkeinError } from '../base/errors.js'
-import { afterFairly } from '../overlay/transport/lateness.js'
+import { afterFairly, noAnswer } from '../overlay/transport/lateness.js'
 
 /** @throws {SkeinError} ERR_SKEIN_ABORTED */
 export async function pauseOrThrow(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
@@ -34,8 +33,4 @@ export async function within<T>(
   } finally {
     cancel()
   }
-}
-
-export function noAnswer(what: string, timeoutMs: number): SkeinError {
-  return new SkeinError('ERR_SKEIN_TIMEOUT', `${what}: no answer within ${timeoutMs} ms`, { what, timeoutMs })
 }

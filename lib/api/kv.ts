@@ -59,7 +59,7 @@ export function kvOver(
     },
     async put(key, value, o) {
       const head = headOf('kv.put', o, putOptions)
-      if (typeof o === 'number') warnings.bareNumber('kv.put', o, 'ttlMs')
+      warnings.bareNumber('kv.put', o, 'ttlMs')
       const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
       const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) })
       if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)

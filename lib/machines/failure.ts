@@ -1,5 +1,5 @@
 /** The error for an app's machine that misbehaves. */
-import { type ErrorDetail, isError, SkeinError } from '../base/errors.js'
+import { type ErrorDetail, messageOf, SkeinError } from '../base/errors.js'
 
 export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
 
@@ -19,7 +19,7 @@ export function machineFailed(
 /** The message of whatever an app threw. Never throws. */
 export function wordsOf(thrown: unknown): string {
   try {
-    return String(isError(thrown) ? thrown.message : thrown).slice(0, thrownCharsMax)
+    return String(messageOf(thrown)).slice(0, thrownCharsMax)
   } catch {
     return 'a value without a text' // such as an object without a prototype
   }

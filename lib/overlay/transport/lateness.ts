@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
 
 /** A timer this late means that the event loop stalled. */
 const lateMs = 50
@@ -17,6 +18,10 @@ export function afterFairly(clock: Clock, delayMs: number, act: () => void): () 
     else cancel = clock.after(graceMs, act)
   })
   return () => cancel()
+}
+
+export function noAnswer(what: string, timeoutMs: number): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', `${what}: no answer within ${timeoutMs} ms`, { what, timeoutMs })
 }
 
 export interface SilenceView {

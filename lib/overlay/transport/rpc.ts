@@ -5,7 +5,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { Identity, LinkRole, LinkSide } from '../../security/index.js'
 import { badMessage, countValues } from '../../wire/index.js'
 import { Inlet, Outlet } from './flow.js'
-import { afterFairly } from './lateness.js'
+import { afterFairly, noAnswer } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
 
@@ -325,7 +325,7 @@ export class Rpc {
     const cancelTimer =
       deadlineMs === undefined
         ? undefined
-        : afterFairly(this.#world.clock, deadlineMs, () => this.#giveUp(id, timedOut(method, deadlineMs)))
+        : afterFairly(this.#world.clock, deadlineMs, () => this.#giveUp(id, noAnswer(method, deadlineMs)))
     signal?.addEventListener('abort', onAbort, { once: true })
     const outgoing = {
       id,
@@ -548,10 +548,6 @@ function tooMany(calls: number, words: string): SkeinError {
 
 function wrongMode(method: string, words: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `${method} answers with ${words}`, { what: method })
-}
-
-function timedOut(method: string, timeoutMs: number): SkeinError {
-  return new SkeinError('ERR_SKEIN_TIMEOUT', `${method}: no answer within ${timeoutMs} ms`, { what: method, timeoutMs })
 }
 
 function abortedCall(method: string, signal: AbortSignal | undefined): SkeinError {

@@ -1,6 +1,6 @@
 /**
  * Writes and reads the plain WebSocket frame: final, binary, and with a mask of zeros if it comes from the dialler. Links send no
- * other frame until they close. The general code of `ws` would add a tenth to the time of a single write. Pure.
+ * other frame until they close. The general code of `ws` would add a twentieth to the time of a single write. Pure.
  * @see RFC 6455 §5.2
  */
 import type { LinkSide } from '../../security/index.js'
