@@ -7,7 +7,7 @@ import { releaseLevel, releaseVersion } from '../base/version.js'
 import type { Cluster } from './cluster.js'
 import type { Op } from './command.js'
 import type { Node } from './node.js'
-import { levelOfSpec } from './spec-level.js'
+import { newestFieldOf } from './spec-level.js'
 
 /** A peer's release, and the highest cluster level that it supports. */
 export interface Software {
@@ -114,17 +114,26 @@ export function refuseAbove(
   nodes: Iterable<Node>,
   ops: readonly Op[],
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
-  const needed = ops.reduce(
-    (level, op) => Math.max(level, levelNeeded[op.op] ?? 1, 'engine' in op ? 3 : 1, 'spec' in op ? levelOfSpec(op.spec) : 1),
-    1,
-  )
+  const { what, level: needed } = ops.flatMap(needsOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
   if (needed <= levelOf(cluster)) return undefined
   const finding = findLevel(cluster, nodes)
   const because = finding.type === 'stay' ? finding.because : []
   const names = because.map(({ name, why, version }) => `${name} (${why === 'held' ? 'held by an operator' : (version ?? why)})`)
-  const words = `this needs every manager to understand level ${needed}, and the cluster is at level ${levelOf(cluster)}; upgrade or release ${names.join(', ') || 'the managers'}, then try again`
+  const words = `${what}: this needs every manager to understand level ${needed}, and the cluster is at level ${levelOf(cluster)}; upgrade or release ${names.join(', ') || 'the managers'}, then try again`
   const error = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
   return { error, isPassing: because.every(({ why }) => why === 'unknown') }
+}
+
+/** The features that an operation uses, each with its name for a refusal. */
+function needsOf(op: Op): { readonly what: string; readonly level: number }[] {
+  const needs: { what: string; level: number }[] = [
+    { what: op.op, level: Math.max(levelNeeded[op.op] ?? 1, 'engine' in op ? 3 : 1) },
+  ]
+  if ('spec' in op) {
+    const { path, level } = newestFieldOf(op.spec)
+    needs.push({ what: `${path} of ${op.spec.name}`, level })
+  }
+  return needs
 }
 
 /** @param version The wire version negotiated with the manager, which is at most the level that the manager supports. */

@@ -1,7 +1,7 @@
 import type { Cluster } from './cluster.js'
 import { levelOf } from './level.js'
 import type { ResolvedServiceSpec } from './service.js'
-import { hasLaterFields } from './spec-level.js'
+import { levelOfTaskFields } from './spec-level.js'
 import { hasTemplate } from './task-templates.js'
 
 /**
@@ -10,7 +10,8 @@ import { hasTemplate } from './task-templates.js'
  */
 export function levelOfTask(cluster: Pick<Cluster, 'level'> | undefined, task: ResolvedServiceSpec['task']): number {
   if (levelOf(cluster) < 2) return 1
-  if (hasLaterFields(task)) return 3
+  const ofFields = levelOfTaskFields(task)
+  if (ofFields >= 3) return ofFields
   const templated = Object.values(task.env).filter(hasTemplate)
   if (templated.some((value) => value.includes('.Node.Platform.'))) return 3
   return templated.length > 0 ? 2 : 1

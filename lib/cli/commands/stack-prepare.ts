@@ -10,7 +10,7 @@ import { findLevel } from '../../model/level.js'
 import { refuseModeChange } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { levelOfSpec } from '../../model/spec-level.js'
+import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
 import type { Session } from '../session.js'
 import { possibleBuilds, withImagesPinned } from './stack-images.js'
 import { type PayloadPlan, planPayloads } from './stack-payloads.js'
@@ -83,9 +83,13 @@ async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Pro
       ...rest
     } = spec
     const older = { ...rest, task }
-    const needs = `level ${levelOfSpec(spec)}, and the cluster is at level ${level} (skein level show)`
-    if (levelOfSpec(older) > level)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} needs ${needs}; nothing was changed`, { what: 'level' })
+    const newest = newestFieldOf(spec)
+    const needs = `level ${newest.level}, and the cluster is at level ${level} (skein level show)`
+    // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
+    if (newest.level > 3 || levelOfSpec(older) > level) {
+      const words = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+    }
     const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
     const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))
     session.output.say(`${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
