@@ -43,6 +43,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['mode.schedule', 'deploy.x-skein-schedule'],
   ['ports', 'ports'],
   ['routes', 'x-skein-routes'],
+  ['drainMs', 'x-skein-drain'],
   ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
   ['update', 'deploy.update_config'],
   ['rollback.progressDeadlineMs', 'deploy.rollback_config.x-skein-progress-deadline'],

@@ -55,6 +55,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
       ports: portsOf(service, task, findings),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, findings)),
+      drainMs: given['x-skein-drain'],
       update: unlessEmpty(deploy.update_config),
       rollback: unlessEmpty(deploy.rollback_config),
       availability: minRunning === undefined ? undefined : { minRunning },

@@ -113,6 +113,7 @@ function commonKeys(driver: string, { stack, lines, secrets, configs, networks }
     deploy: deployReader(driver),
     'x-skein-driver': readText,
     'x-skein-routes': routesReader(secrets),
+    'x-skein-drain': readDuration,
     'x-skein-self-fence-after': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
   } satisfies Record<string, Reader<unknown>>

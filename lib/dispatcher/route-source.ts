@@ -107,7 +107,8 @@ function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (spec === undefined || (spec.ports === undefined && spec.task.image === undefined)) return undefined
-  return { id, name: spec.name, ...otherNamesOf(spec), networks: spec.task.networks, ports: spec.ports ?? [] }
+  const { name, task, ports = [], drainMs } = spec
+  return { id, name, ...otherNamesOf(spec), networks: task.networks, ports, ...(drainMs !== undefined && { drainMs }) }
 }
 
 function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<ServiceRoute, 'stack' | 'aliases'> {

@@ -11,7 +11,7 @@ import type { Random } from '../base/random.js'
 import { RouteTable } from '../discovery/route-table.js'
 import type { Unit } from '../drivers/driver.js'
 import type { HttpPorts } from '../model/http-route.js'
-import { drainMs, hasOwnAddress, isReachable } from '../model/port.js'
+import { defaultDrainMs, hasOwnAddress, isReachable } from '../model/port.js'
 import type { RouteUpdate, ServiceRoute } from '../model/service-route.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { Call } from './channel.js'
@@ -22,6 +22,7 @@ import { type StartedProxy, startProxy } from './start-proxy.js'
 import { type Member, type Surroundings, surroundingsOf } from './surroundings.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { type Ticket, Tickets } from './tickets.js'
+import { watchProxy } from './watchdog.js'
 
 export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   readonly identity: ProxyIdentity
@@ -43,6 +44,8 @@ export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
 const checkMs = 10_000
 /** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
 const restartMs = 500
+/** A proxy that takes longer to answer counts as not serving. Balancers commonly give a check 2 s or more. */
+const servingMs = 1_500
 /** Changes of membership within this time reach the proxy together. */
 const membersMs = 20
 
@@ -61,6 +64,8 @@ export class Ingress implements TaskTraffic {
   #metrics: Readonly<Record<string, number>> = {}
   /** Cached until the membership changes. */
   #silentNodes: ReadonlySet<string> | undefined
+  /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
+  #longestDrainMs = defaultDrainMs
   #isStopping = false
   #areMembersDue = false
   #unobserve: (() => void) | undefined
@@ -105,6 +110,7 @@ export class Ingress implements TaskTraffic {
   setRoutes(update: RouteUpdate): void {
     this.routes.apply(update)
     this.#send('setRoutes', update)
+    if (update.services.length > 0) this.#followDrainTimes(update.services)
     if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
     else this.#retireIfUnused()
   }
@@ -123,7 +129,7 @@ export class Ingress implements TaskTraffic {
     this.names.hold(task)
     if (!isReachable(task.spec)) return
     this.#ports.claim(task)
-    const local = localTaskOf(task, unit)
+    const local = { ...localTaskOf(task, unit), drainMs: this.routes.service(task.service)?.drainMs }
     this.#tasks.set(task.id, local)
     this.#send('setTask', task.id, local)
     if (this.#needsProxyFor(local)) this.#startProxy()
@@ -138,6 +144,7 @@ export class Ingress implements TaskTraffic {
   }
 
   drain(task: string, signal: AbortSignal): Promise<void> | undefined {
+    const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
     if (!this.#tasks.delete(task) || this.#proxy === undefined) return undefined
     return this.#atMost(drainMs, this.#proxy.call('drain', task), signal)
   }
@@ -171,12 +178,21 @@ export class Ingress implements TaskTraffic {
     return this.#metrics
   }
 
+  /** Empty while this node passes clients to the services that it knows. */
+  async whyNotServing(): Promise<readonly string[]> {
+    if (!this.routes.services().some((service) => this.#needsProxy(service)) && this.#proxy === undefined) return []
+    if (this.#proxy === undefined) return ['the proxy is being started again']
+    return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
+  }
+
   /** Closes the published ports. From now on, all waits for open connections together take at most `timeoutMs`. */
   announceStop(timeoutMs: number): void {
     this.#isStopping = true
     if (this.#started.size === 0) return
     this.#send('stopListening')
-    void pause(this.#world.clock, Math.min(timeoutMs, drainMs), this.#overdue.signal).then(() => this.#overdue.abort())
+    void pause(this.#world.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
+      this.#overdue.abort(),
+    )
   }
 
   /** Lets the connections that pass through this node finish, then ends the proxy. */
@@ -187,6 +203,16 @@ export class Ingress implements TaskTraffic {
     await this.#retire()
     await Promise.all([...this.#started].map(({ ended }) => ended))
     this.#overdue.abort()
+  }
+
+  #followDrainTimes(services: readonly ServiceRoute[]): void {
+    for (const { drainMs = 0 } of services) this.#longestDrainMs = Math.max(this.#longestDrainMs, drainMs)
+    for (const [id, was] of this.#tasks) {
+      const { drainMs } = this.routes.service(was.service) ?? was
+      if (drainMs === was.drainMs) continue
+      this.#tasks.set(id, { ...was, drainMs })
+      this.#send('setTask', id, { ...was, drainMs })
+    }
   }
 
   #needsProxy({ ports, routes }: ServiceRoute): boolean {
@@ -206,7 +232,12 @@ export class Ingress implements TaskTraffic {
     this.#metrics = {}
     this.#proxy = proxy
     this.#started.add(proxy)
-    void proxy.ended.then((why) => this.#proxyEnded(proxy, why))
+    let frozen: string | undefined
+    void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
+    watchProxy(proxy, this.#world.clock, () => {
+      frozen = 'it no longer answered, so the peer killed it'
+      proxy.kill()
+    })
     this.#send('setHttpPorts', this.#world.options.httpPorts)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
@@ -244,7 +275,7 @@ export class Ingress implements TaskTraffic {
     const proxy = this.#proxy
     if (proxy === undefined) return
     this.#proxy = undefined
-    await this.#atMost(drainMs, proxy.call('finish'))
+    await this.#atMost(this.#longestDrainMs, proxy.call('finish'))
     proxy.kill()
   }
 

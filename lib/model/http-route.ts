@@ -12,7 +12,7 @@ export interface Route {
   readonly stripPath?: boolean
   /** The source of the certificate. `secret` holds the PEM chain, and the key too unless `keySecret` does. */
   readonly tls?: 'acme' | { readonly secret: string; readonly keySecret?: string }
-  /** With `tls`, redirects HTTP requests to HTTPS. Default true. */
+  /** Redirects HTTP requests to HTTPS if the host has a certificate. Default: true with `tls`, else as the host's route with `tls`. */
   readonly redirect?: boolean
   /** Larger request bodies get status 413. Default: no limit. */
   readonly bodyBytesMax?: number
@@ -49,33 +49,65 @@ export function plainHost(authority: string): string {
   return authority.toLowerCase().replace(/\.?(?::\d*)?$/, '')
 }
 
+type Indexed = Pick<ResolvedRoute, 'host' | 'path' | 'tls' | 'redirect'>
+
 /** Finds a request's route: the most specific host wins, then the longest path. */
-export class RouteIndex<Entry extends Pick<ResolvedRoute, 'host' | 'path'>> {
-  readonly #byHost = new Map<string, Entry[]>()
+export class RouteIndex<Entry extends Indexed> {
+  readonly #byHost = new Map<string, { readonly entry: Entry; readonly path: string }[]>()
+  /** For each host with a certificate, whether one of its routes with `tls` redirects. */
+  readonly #redirecting = new Map<string, boolean>()
 
   constructor(entries: readonly Entry[]) {
-    for (const entry of entries.toSorted((a, b) => b.path.length - a.path.length)) {
-      const siblings = this.#byHost.get(entry.host) ?? []
-      siblings.push(entry)
-      this.#byHost.set(entry.host, siblings)
+    const all = entries.map((entry) => ({ entry, path: normalPath(entry.path) }))
+    for (const each of all.sort((a, b) => b.path.length - a.path.length)) {
+      const { host, tls, redirect = true } = each.entry
+      const siblings = this.#byHost.get(host) ?? []
+      siblings.push(each)
+      this.#byHost.set(host, siblings)
+      if (tls !== undefined) this.#redirecting.set(host, redirect || this.#redirecting.get(host) === true)
     }
   }
 
   find(host: string, path: string): Entry | undefined {
+    const normal = normalPath(path)
     for (const pattern of hostPatterns(host)) {
-      const found = this.#byHost.get(pattern)?.find((entry) => isBelow(path, entry.path))
-      if (found !== undefined) return found
+      const found = this.#byHost.get(pattern)?.find((each) => isBelow(normal, each.path))
+      if (found !== undefined) return found.entry
     }
     return undefined
   }
 
   ofHost(host: string): readonly Entry[] {
-    return [...new Set(hostPatterns(host))].flatMap((pattern) => this.#byHost.get(pattern) ?? [])
+    return [...new Set(hostPatterns(host))].flatMap((pattern) => this.#byHost.get(pattern)?.map(({ entry }) => entry) ?? [])
+  }
+
+  /**
+   * Whether an HTTP request for this host and route is sent to HTTPS. A route without `tls` follows the routes that give its host
+   * a certificate. A certificate for any host does not count for a named host, which it may not fit.
+   */
+  redirects(host: string, { host: own, tls, redirect }: Entry): boolean {
+    if (tls !== undefined) return redirect ?? true
+    const secure = hostPatterns(host).find((each) => this.#redirecting.has(each) && (each !== '*' || own === '*'))
+    return secure !== undefined && (redirect ?? this.#redirecting.get(secure) === true)
   }
 }
 
-function isBelow(path: string, prefix: string): boolean {
+/** The one spelling of all equivalent paths: unreserved characters are plain, and other escapes upper case (RFC 9110 §4.2.3). */
+function normalPath(path: string): string {
+  return path.replace(/%[0-9a-f]{2}|[\u0080-\u00ff]/gi, (found) => {
+    const code = found.length === 1 ? found.charCodeAt(0) : Number.parseInt(found.slice(1), 16)
+    const character = String.fromCharCode(code)
+    return /[-\w.~]/.test(character) ? character : `%${code.toString(16).toUpperCase().padStart(2, '0')}`
+  })
+}
+
+export function isBelow(path: string, prefix: string): boolean {
   return prefix === '/' || (path.startsWith(prefix) && (path[prefix.length] ?? '/') === '/')
+}
+
+/** Removes as many segments as `prefix` has, because the request may spell them differently. The rest keeps its bytes. */
+export function withoutPrefix(path: string, prefix: string): string {
+  return prefix === '' ? path : `/${path.split('/').slice(prefix.split('/').length).join('/')}`
 }
 
 /** The names of the secrets that the user gave for the certificates of these routes. */
@@ -87,6 +119,11 @@ export function secretsOfRoutes(routes: readonly Route[] = []): readonly string[
 export function acmeSecretName(subject: string): string {
   const digest = createHash('sha256').update(subject).digest('hex').slice(0, 12)
   return `acme-${subject.replace(/[^a-z0-9]+/g, '-').slice(0, 40)}-${digest}`
+}
+
+/** The host and path in one spelling, such as `example.com/api`. No two routes of a cluster have the same key. */
+export function routeKey({ host = '*', path = '/' }: Pick<Route, 'host' | 'path'>): string {
+  return host.toLowerCase() + path.replace(/(?<=.)\/$/, '')
 }
 
 /** Reads `example.com`, `example.com/api` or `/api`. */

@@ -44,8 +44,8 @@ interface Networking {
   readonly ports?: readonly TaskPort[]
 }
 
-/** How long open connections may delay the stop signal of their task. */
-export const drainMs = 30_000
+/** How long open connections may delay the stop signal of their task, unless its service sets `drainMs`. */
+export const defaultDrainMs = 30_000
 
 /** True if proxies pass connections to such a task, so that it is drained before it stops. */
 export function isReachable({ image, ports }: Networking): boolean {

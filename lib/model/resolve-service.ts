@@ -136,6 +136,7 @@ const specSchema = object({
   labels: optional(anything()), // checked once the kind of task is known
   ports: optional(portsSchema),
   routes: optional(routesSchema),
+  drainMs: optional(wholeNumber(0, dayMs, 'milliseconds')),
   task: taskSchema,
   mode: optional(modeSchema),
   ...orderEntries,
@@ -221,7 +222,7 @@ export function checkName(value: unknown, path = 'name'): string {
 }
 
 function fillDefaults(
-  { name, labels = {}, task, mode, placement = {}, restart = {} }: ServiceSpec,
+  { name, labels = {}, task, mode, placement = {}, restart = {}, drainMs }: ServiceSpec,
   idOf: IdFinder,
 ): ResolvedServiceSpec {
   const { reserve = {}, limit = {} } = task.resources ?? {}
@@ -230,6 +231,7 @@ function fillDefaults(
   return {
     name,
     labels,
+    ...(drainMs !== undefined && { drainMs }),
     task: {
       driver: task.driver ?? (task.image === undefined ? 'process' : 'docker'),
       ...(task.image !== undefined && { image: task.image }),

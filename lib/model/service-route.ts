@@ -14,6 +14,7 @@ export interface ServiceRoute {
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
+  readonly drainMs?: number
   /** Each chain with its private key, and the hosts of `routes` that it serves. Nodes keep them in memory only. */
   readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
 }

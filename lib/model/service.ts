@@ -103,6 +103,11 @@ export interface ServiceSpec {
   readonly ports?: readonly (Port | string | number)[]
   /** The HTTP requests that every node passes to this service. */
   readonly routes?: readonly Route[]
+  /**
+   * Milliseconds for which open connections of any kind may delay the stop signal of a task. By default they have 30 s, but idle
+   * connections delay nothing while no other task can serve. A change replaces no task.
+   */
+  readonly drainMs?: number
   readonly update?: UpdatePolicy
   readonly rollback?: RollbackPolicy
   readonly availability?: AvailabilityBudget
@@ -114,6 +119,7 @@ export interface ResolvedServiceSpec {
   readonly labels: Readonly<Record<string, string>>
   readonly ports?: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
+  readonly drainMs?: number
   readonly task: {
     readonly driver: string
     readonly image?: string

@@ -118,6 +118,7 @@ const task = {
 
 const specTable: Table<ServiceSpec> = {
   name: 1,
+  drainMs: 5,
   labels: 1,
   task: [
     1,

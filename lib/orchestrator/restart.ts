@@ -6,7 +6,7 @@
 
 import { meetsConstraints } from '../model/constraints.js'
 import { awaitedUntilMs } from '../model/outliving.js'
-import { drainMs, isReachable } from '../model/port.js'
+import { defaultDrainMs, isReachable } from '../model/port.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { endedWithNode, isTerminal, stoppedMessage, type Task, wasDisplaced } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
@@ -169,6 +169,8 @@ export function startsAtMs(
     // An unplaced predecessor is about to be shut down and will never run.
     if (task.node === undefined) continue
     const template = view.spec(task.service, task.specVersion)?.task
+    // A worker of an earlier release waits for the default time, whatever the service sets.
+    const drainMs = Math.max(defaultDrainMs, view.service(task.service)?.spec.drainMs ?? 0)
     const stopMs = (template?.stopGraceMs ?? 0) + (isReachable(template ?? {}) ? drainMs : 0)
     at = Math.max(at, Math.max(createdAtMs, task.stopAtMs ?? 0) + Math.max(predecessorWaitMs, stopMs + killTimeMs))
   }

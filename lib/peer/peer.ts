@@ -123,7 +123,14 @@ class RunningPeer implements Peer {
       this.#state.clock,
     ).nodes
     const isStopping = (): boolean => this.#stopped !== undefined
-    this.#web = new WebServers({ peer: this, options, clock, manager: () => this.#state.manager, isStopping })
+    this.#web = new WebServers({
+      peer: this,
+      options,
+      clock,
+      manager: () => this.#state.manager,
+      ingress: () => this.#state.ingress,
+      isStopping,
+    })
     this.#parts = new Parts(this.#listParts(), options.logger)
   }
 

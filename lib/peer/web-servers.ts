@@ -1,6 +1,7 @@
 /** A peer's optional HTTP servers. Their code is loaded only if an option asks for them. */
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
+import type { Ingress } from '../ingress/index.js'
 import type { Manager } from '../manager/index.js'
 import type { DashboardServer } from '../web/dashboard/server.js'
 import type { HttpServer } from '../web/http-server.js'
@@ -15,6 +16,7 @@ interface WebWorld {
   readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring'>
   readonly clock: Clock
   manager(): Manager | undefined
+  ingress(): Ingress | undefined
   isStopping(): boolean
 }
 
@@ -72,6 +74,7 @@ export class WebServers {
     this.#monitoring = await serveMonitoring(options.monitoring.listen, {
       metrics: () => this.#metrics(),
       whyNotLive: () => (peer.live() ? [] : [messageOf(peer.failure ?? 'the peer has stopped')]),
+      whyNotServing: () => this.#whyNotServing(),
       whyNotReady: () =>
         whyNotReady({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
@@ -79,6 +82,16 @@ export class WebServers {
           status: this.#hasStarted ? peer.status() : manager()?.status(),
         }),
     })
+  }
+
+  /** A node serves with its last routes while the managers are away, so only a node without routes needs a session. */
+  async #whyNotServing(): Promise<readonly string[]> {
+    const ingress = this.#world.ingress()
+    if (this.#world.isStopping()) return ['the peer is stopping']
+    if (ingress === undefined) return ['the peer is starting']
+    if (ingress.routes.services().length > 0 || (this.#hasStarted && this.#world.peer.ready()))
+      return await ingress.whyNotServing()
+    return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }
 
   async #metrics(): Promise<Metrics> {

@@ -1,7 +1,7 @@
 /** The HTTP plumbing of the dashboard and the monitoring endpoints. */
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { formatHostPort, parseHostPort } from '../base/host-port.js'
 
@@ -12,7 +12,7 @@ export interface HttpServer {
   stop(): Promise<void>
 }
 
-/** Further connections are closed, so that HTTP clients cannot use up the file descriptors of a peer. */
+/** Keeps HTTP clients from using up the file descriptors of a peer. */
 const connectionsMax = 256
 
 const statusOfCode: Readonly<Record<string, number>> = {
@@ -42,7 +42,7 @@ export async function serveHttp(
       else sendJson(response, error instanceof SkeinError ? (statusOfCode[error.code] ?? 503) : 500, { error: messageOf(error) })
     })
   })
-  server.maxConnections = connectionsMax
+  limitConnections(server)
   try {
     const at = parseHostPort(listen)
     if (at === undefined) throw new Error('expected host:port')
@@ -56,6 +56,29 @@ export async function serveHttp(
     address: formatHostPort({ host, port }),
     stop: () => new Promise((resolve) => server.close(() => resolve()).closeAllConnections()),
   }
+}
+
+/** At the limit, the connection that has been idle longest makes room. Otherwise idle clients could make every probe fail. */
+function limitConnections(server: Server): void {
+  /** The number of open requests of each connection, the least recently used first. */
+  const open = new Map<Socket, number>()
+  const count = (socket: Socket, by: number): void => {
+    const requests = open.get(socket) ?? 0
+    if (open.delete(socket)) open.set(socket, requests + by)
+  }
+  server.on('connection', (socket: Socket) => {
+    open.set(
+      socket.on('close', () => open.delete(socket)),
+      0,
+    )
+    if (open.size <= connectionsMax) return
+    const [idle = socket] = [...open].find(([, requests]) => requests === 0) ?? []
+    open.delete(idle.destroy())
+  })
+  server.on('request', ({ socket }, response) => {
+    count(socket, 1)
+    response.on('close', () => count(socket, -1))
+  })
 }
 
 export function sendJson(response: ServerResponse, status: number, body: object): void {

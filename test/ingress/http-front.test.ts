@@ -15,7 +15,10 @@ for (const [client, scheme, bytes, limits, counter] of [
 ] as const) {
   t.test(`a client that ${client} is dropped and counted`, async (t) => {
     const counters = new Counters()
-    const front = new Front({ counters, certificateFor: () => undefined, serve: () => undefined }, { ...httpLimits, ...limits })
+    const front = new Front(
+      { counters, certificateFor: () => undefined, certificateAt: () => undefined, serve: () => undefined },
+      { ...httpLimits, ...limits },
+    )
     const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
     t.teardown(() => void server.close())
     server.on('connection', (socket) => front.accept(socket, scheme))

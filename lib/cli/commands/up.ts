@@ -46,7 +46,7 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
       listenAt,
     )
     .option('--advertise <host:port>', 'where others reach it (default: where it listens)', hostPort)
-    .option('--http <host:port>', 'serve /metrics, /livez and /readyz there, without authentication', hostPort)
+    .option('--http <host:port>', 'serve /metrics, /livez, /readyz and /servingz there, without authentication', hostPort)
     .option('--join <string>', 'join string of a cluster, skein://TOKEN@host:port (env SKEIN_JOIN)')
     .option('--expect <number>', 'identical peers that found the cluster together; needs --join with a founding token', count)
     .option('--name <name>', "unique in the cluster (default: the host's name with a random ending)")
@@ -216,7 +216,8 @@ async function sayReady(
   } else if (isManager && !isOpen) {
     lines.push(`  join string:      ${later}${leavesKey ? '   (or worker; or start it with --invite)' : ''}`)
   }
-  if (peer.monitoring) lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz)`)
+  if (peer.monitoring)
+    lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
   lines.push(`  ask it:           skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
   world.stdout.write(`${lines.join('\n')}\n`)
 }

@@ -118,6 +118,16 @@ export const settings: readonly Setting[] = [
   },
   {
     kind: 'value',
+    flag: 'drain-time',
+    placeholder: '<duration>',
+    words: 'how long open connections, idle ones too, may delay the stop signal',
+    path: ['drainMs'],
+    fallback: '30s for busy connections',
+    ...asDuration,
+    none: [''],
+  },
+  {
+    kind: 'value',
     flag: 'self-fence-after',
     placeholder: '<duration>',
     words: 'stop a task when its node has reached no manager for this long',

@@ -4,7 +4,8 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { messageOf } from '../../base/errors.js'
 import { portByName, portByNumber } from '../../discovery/index.js'
 import { bindTcp } from '../bind.js'
-import type { ProxyContext, ProxyPart } from '../proxy/context.js'
+import { isStreamHead } from '../http/messages.js'
+import type { Passage, ProxyContext, ProxyPart } from '../proxy/context.js'
 import { type Connected, destinationAt } from '../proxy/dialer.js'
 import { forwardTcp } from '../proxy/forward-tcp.js'
 import { ignore, reset, splice } from '../proxy/splice.js'
@@ -73,10 +74,17 @@ export class LoopbackPorts implements ProxyPart {
       this.#context.counters.add('refused')
       return reset(client)
     }
+    if (client.destroyed) return
+    const passage: Passage = { socket: client, carries: 'http', service: this.#context.routes.service(request.to.service) }
+    this.#context.passages.add(client, passage)
     try {
-      const { task, stream } = await this.#connect(request, client)
+      const { task, stream } = await this.#connect({ ...request, to: { ...request.to, carries: 'http' } }, client)
       client.write(lineOf({ task }))
       splice(client, stream)
+      // The app parses the responses itself. A head that arrives in pieces is missed, and counts as an open request.
+      stream.on('data', (chunk: Buffer) => {
+        if (passage.stream === undefined && isStreamHead(chunk)) passage.stream = { task, close: () => client.destroy() }
+      })
     } catch (error) {
       client.end(lineOf({ why: messageOf(error) })).resume()
     }
@@ -91,7 +99,7 @@ export class LoopbackPorts implements ProxyPart {
     const { routes, balancer, dialer, counters } = this.#context
     if (dialer.holds.has(to.service)) return await dialer.dial(to, client)
     const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && routes.task(preferred)
-    const stream = task && (await dialer.open(task, to.port).catch(() => counters.add('retries')))
+    const stream = task && (await dialer.open(task, to).catch(() => counters.add('retries')))
     return stream ? { task: preferred, stream } : await dialer.dial(to, client)
   }
 }

@@ -2,20 +2,31 @@
 import {
   type ClientRequest,
   type IncomingMessage,
+  type InformationEvent,
   type OutgoingHttpHeaders,
   type ServerResponse,
   request as send,
 } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { ProxyContext } from '../proxy/context.js'
+import type { Passage, ProxyContext } from '../proxy/context.js'
 import type { Connected, Destination } from '../proxy/dialer.js'
 import { reset, splice } from '../proxy/splice.js'
 import { httpLimits, reply } from './front.js'
 import type { IdlePool } from './idle-pool.js'
-import { endToEndHeaders, hasBody, isSafe, pairsOf, wantsUpgrade } from './messages.js'
+import {
+  endToEndHeaders,
+  expectsContinue,
+  hasBody,
+  headText,
+  isEventStream,
+  isSafe,
+  pairsOf,
+  requestTrailers,
+  wantsUpgrade,
+} from './messages.js'
 
-export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters'> {
+export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'routes' | 'passages'> {
   readonly pool: IdlePool
 }
 
@@ -34,11 +45,17 @@ const failures = {
   504: ['timed_out_requests', 'the service did not answer in time'],
 } as const
 
+/** A task that ignores `Expect` waits for the body. After this time the proxy asks the client for it, as curl would send it. */
+const continueMs = 1_000
+
 export class Exchange {
   readonly #world: ExchangeWorld
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
   readonly #forwarded: Forwarded
+  readonly #passage: Passage
+  /** Runs while the client waits for status 100. */
+  #continueTimer: NodeJS.Timeout | undefined
   /** Undefined once the pool or a splice owns the connection. */
   #upstream: Duplex | undefined
   #answer: IncomingMessage | undefined
@@ -49,9 +66,12 @@ export class Exchange {
     this.#request = request
     this.#response = response
     this.#forwarded = forwarded
+    this.#passage = { socket: request.socket, carries: 'http', service: world.routes.service(forwarded.to.service) }
   }
 
   start(): void {
+    if (this.#request.socket.destroyed) return
+    this.#world.passages.add(this.#response, this.#passage)
     this.#response.on('timeout', () => this.#fail(504)).on('close', () => this.#end())
     if (Number(this.#request.headers['content-length']) > this.#forwarded.bodyBytesMax) this.#fail(413)
     else void this.#attempt('pooled')
@@ -67,7 +87,7 @@ export class Exchange {
       return reused
     }
     try {
-      const connected = await dialer.dial({ ...to, reuse }, this.#request.socket)
+      const connected = await dialer.dial({ ...to, reuse, carries: 'http' }, this.#request.socket)
       if (this.#isOver) return pool.keep(connected, port)
       this.#send(connected, port).on('error', ({ code }: NodeJS.ErrnoException) => {
         // The task may have closed the kept connection just now. Only a request without effects can be sent again.
@@ -86,16 +106,22 @@ export class Exchange {
       this.#upstream = undefined
       this.#world.pool.keep(connected, port)
     })
+    const isExpecting = expectsContinue(this.#request)
+    // Node sends a head with `Expect` at once and names no encoding. UTF-8 would change the bytes of the headers.
+    if (isExpecting) connected.stream.setDefaultEncoding('latin1')
     const outgoing = send({
       method: this.#request.method,
       path,
-      headers: headers as unknown as OutgoingHttpHeaders, // Node also takes a raw list
+      headers: (isExpecting ? [...headers, 'Expect', '100-continue'] : headers) as unknown as OutgoingHttpHeaders, // Node also takes a raw list
       maxHeaderSize: httpLimits.responseHeadBytes,
       createConnection: () => connected.stream as Socket,
     })
     outgoing.shouldKeepAlive = true // without an agent, Node would close the connection instead of emitting `free`
-    outgoing.on('response', (answer) => this.#respond(answer))
-    outgoing.on('upgrade', (answer, stream, rest) => this.#switchProtocols(answer, stream, rest))
+    outgoing.maxHeadersCount = 0 // Node would drop further headers silently
+    outgoing.on('information', (interim) => this.#inform(interim))
+    outgoing.on('response', (answer) => this.#respond(answer, connected.task))
+    outgoing.on('upgrade', (answer, _stream, rest) => this.#switchProtocols(answer, connected, rest))
+    if (isExpecting) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
     if (hasBody(this.#request)) this.#sendBody(outgoing)
     else outgoing.end()
     return outgoing
@@ -108,12 +134,35 @@ export class Exchange {
       sizeBytes += chunk.length
       if (sizeBytes > this.#forwarded.bodyBytesMax) this.#fail(413)
     })
-    this.#request.pipe(outgoing)
+    this.#request.on('end', () => outgoing.addTrailers(requestTrailers(this.#request))).pipe(outgoing)
   }
 
-  #respond(answer: IncomingMessage): void {
+  /** Passes a 1xx response on, except to a client of HTTP/1.0 (RFC 9110 §15.2). */
+  #inform(interim: InformationEvent): void {
+    const { socket, httpVersion } = this.#request
+    if (httpVersion !== '1.1' || this.#isOver) return
+    if (interim.statusCode === 100) this.#continue()
+    // Interim responses have no backpressure. They would pile up here for a client that does not read.
+    else if (socket.writableLength > httpLimits.responseHeadBytes) this.#fail(502)
+    else socket.write(headText(interim.statusCode, interim.statusMessage, endToEndHeaders(interim)), 'latin1')
+  }
+
+  #continue(): void {
+    if (this.#continueTimer === undefined) return
+    clearTimeout(this.#continueTimer)
+    this.#continueTimer = undefined
+    if (!this.#response.headersSent) this.#response.writeContinue()
+  }
+
+  #respond(answer: IncomingMessage, task: string): void {
     const response = this.#response
     this.#answer = answer.on('error', () => this.#fail(502))
+    // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
+    if (!/^(?:chunked|identity)?$/i.test(answer.headers['transfer-encoding'] ?? '')) {
+      this.#fail(502)
+      return
+    }
+    if (isEventStream(answer)) this.#markAsStream(task)
     try {
       response.writeHead(answer.statusCode ?? 502, answer.statusMessage, endToEndHeaders(answer))
     } catch {
@@ -125,17 +174,22 @@ export class Exchange {
     process.nextTick(() => answer.complete || answer.readableDidRead || response.write('', 'latin1'))
   }
 
-  #switchProtocols(answer: IncomingMessage, stream: Duplex, rest: Buffer): void {
+  #switchProtocols(answer: IncomingMessage, { task, stream }: Connected, rest: Buffer): void {
     if (!wantsUpgrade(this.#request)) {
       this.#fail(502)
       return
     }
     const { socket } = this.#request
-    const lines = pairsOf(answer.rawHeaders).map(([name, value]) => `${name}: ${value}\r\n`)
-    socket.setTimeout(0).write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join('')}\r\n`, 'latin1')
+    socket.setTimeout(0).write(headText(101, answer.statusMessage ?? '', answer.rawHeaders), 'latin1')
     socket.write(rest)
     this.#upstream = undefined
+    this.#markAsStream(task)
     splice(socket, stream)
+  }
+
+  /** A drain breaks the connection off. An orderly end would make a cut stream look complete. */
+  #markAsStream(task: string): void {
+    this.#passage.stream = { task, close: () => this.#request.socket.destroy() }
   }
 
   #fail(status: keyof typeof failures): void {
@@ -150,6 +204,7 @@ export class Exchange {
   }
 
   #end(): void {
+    clearTimeout(this.#continueTimer)
     this.#isOver = true
     // A task may answer before it has read the body. The rest is discarded, so that the client's next request can be read.
     if (!this.#request.complete || this.#request.readableLength > 0) this.#request.unpipe().resume()

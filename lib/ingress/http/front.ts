@@ -9,6 +9,8 @@ import { type Origin, wantsUpgrade } from './messages.js'
 export interface FrontWorld {
   readonly counters: Counters
   certificateFor(host: string): SecureContext | undefined
+  /** The PEM text for a client that sends no server name, and has reached this local address. */
+  certificateAt(address: string): string | undefined
   serve(request: IncomingMessage, response: ServerResponse, origin: Origin): void
 }
 
@@ -25,6 +27,8 @@ export const httpLimits = {
   silenceMs: 300_000,
   /** The same, once the client has closed its side. Such a client has usually gone, and would hold up a drain. */
   halfClosedMs: 2_000,
+  /** How long a refused client may go on sending before its connection is reset. */
+  lingerMs: 30_000,
 }
 
 const statusOfError: Readonly<Record<string, number>> = { HPE_HEADER_OVERFLOW: 431, ERR_HTTP_REQUEST_TIMEOUT: 408 }
@@ -41,13 +45,15 @@ class Request extends IncomingMessage {
 interface Client {
   readonly origin: Origin
   readonly open: Set<ServerResponse>
+  latest?: IncomingMessage
 }
 
 export class Front {
   readonly #world: FrontWorld
   readonly #limits: typeof httpLimits
   readonly #http: Server
-  readonly #tls: TlsServer
+  /** By the certificate for clients without a server name, which Node takes from the server. */
+  readonly #tls = new Map<string | undefined, TlsServer>()
   readonly #clients = new Map<Socket, Client>()
   #isFinishing = false
 
@@ -55,12 +61,16 @@ export class Front {
     this.#world = world
     this.#limits = limits
     this.#http = this.#httpServer()
-    this.#tls = this.#tlsServer()
   }
 
   accept(socket: Socket, scheme: Origin['scheme']): void {
-    if (scheme === 'https') this.#tls.emit('connection', socket)
+    if (scheme === 'https') this.#tlsServerFor(socket).emit('connection', socket)
     else this.#parse(socket, scheme)
+  }
+
+  /** Call when the routes have changed. */
+  forgetCertificates(): void {
+    this.#tls.clear()
   }
 
   /** Closes idle connections now, and the others after their response. */
@@ -84,6 +94,8 @@ export class Front {
     // Past `maxHeadersCount` Node would drop headers silently, also those that delimit the body.
     Object.assign(server, { headersTimeout: headMs, timeout: silenceMs, httpAllowHalfOpen: true, maxHeadersCount: 0 })
     server.on('request', (request, response) => this.#begin(request, response))
+    // Without this listener Node would ask for the body itself, before the route or the task could refuse it.
+    server.on('checkContinue', (request, response) => this.#begin(request, response))
     server.on('upgrade', (request, _socket, rest) => this.#upgrade(request, rest))
     server.on('connect', ({ socket }) => this.#refuse(socket, 405))
     server.on('clientError', ({ code = '' }: NodeJS.ErrnoException, socket) => {
@@ -94,11 +106,23 @@ export class Front {
     return server as Server
   }
 
-  #tlsServer(): TlsServer {
+  #tlsServerFor({ localAddress = '' }: Socket): TlsServer {
+    const pem = this.#world.certificateAt(plainAddress(localAddress))
+    const server = this.#tls.get(pem) ?? this.#tlsServer(pem)
+    this.#tls.set(pem, server)
+    return server
+  }
+
+  #tlsServer(pem: string | undefined): TlsServer {
     const server = createTlsServer({
       handshakeTimeout: this.#limits.handshakeMs,
       ALPNProtocols: ['http/1.1', 'http/1.0'],
-      SNICallback: (host, done) => done(null, this.#world.certificateFor(host)),
+      ...(pem !== undefined && { cert: pem, key: pem }),
+      SNICallback: (host, done) => {
+        const context = this.#world.certificateFor(host)
+        // Without a context Node uses the server's certificate, which is not for this name.
+        done(context === undefined && pem !== undefined ? new Error(`no certificate for ${host}`) : null, context)
+      },
     })
     server.on('secureConnection', (socket) => this.#parse(socket.on('error', ignore), 'https'))
     return server.on('tlsClientError', (_error, socket) => {
@@ -109,7 +133,11 @@ export class Front {
 
   #parse(socket: Socket, scheme: Origin['scheme']): void {
     const { remoteAddress = '', localPort = 0 } = socket
-    this.#clients.set(socket, { origin: { scheme, address: remoteAddress.replace(/^::ffff:/, ''), localPort }, open: new Set() })
+    const client: Client = { origin: { scheme, address: plainAddress(remoteAddress), localPort }, open: new Set() }
+    this.#clients.set(socket, client)
+    // Node calls this after the last response.
+    const close = socket.destroySoon.bind(socket)
+    socket.destroySoon = () => (client.latest?.complete === false ? this.#linger(socket) : close())
     socket.on('close', () => this.#clients.delete(socket))
     socket.on('end', () => socket.setTimeout(this.#limits.halfClosedMs))
     this.#http.emit('connection', socket)
@@ -123,6 +151,11 @@ export class Front {
       this.#refuse(socket, 429)
       return
     }
+    if (socket.writableEnded) {
+      socket.destroy() // the request follows the last response, so it must have no effect
+      return
+    }
+    client.latest = request
     client.open.add(response)
     response.on('close', () => {
       client.open.delete(response)
@@ -155,13 +188,27 @@ export class Front {
   }
 
   #refuse(socket: Socket, status: number): void {
-    if (socket.destroyed) return
+    if (socket.destroyed || socket.writableEnded) return
     this.#world.counters.add(status === 408 ? 'slow_requests' : 'malformed_requests')
     const [current] = this.#clients.get(socket)?.open ?? []
     if (socket.writable && current?.headersSent !== true)
       socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
-    socket.destroy()
+    if (current === undefined && (status === 400 || status === 431)) this.#linger(socket)
+    else socket.destroy()
   }
+
+  /** Closes in stages (RFC 9112 §9.6). Closing with unread input sends a reset, which can destroy the response on its way. */
+  #linger(socket: Socket): void {
+    if (socket.destroyed || socket.writableEnded) return
+    const timer = setTimeout(() => socket.destroy(), this.#limits.lingerMs).unref()
+    socket.on('close', () => clearTimeout(timer))
+    socket.end().setTimeout(this.#limits.halfClosedMs)
+  }
+}
+
+/** A listener on all addresses sees IPv4 addresses in their IPv6 form. */
+function plainAddress(address: string): string {
+  return address.replace(/^::ffff:/, '')
 }
 
 /** Answers in the proxy's own name. */

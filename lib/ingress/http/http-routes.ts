@@ -1,8 +1,9 @@
 /** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { portRefOf } from '../../discovery/index.js'
-import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex } from '../../model/http-route.js'
+import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../model/http-route.js'
 import { collide, type PortClaim, type ResolvedPort } from '../../model/port.js'
 import type { ServiceRoute } from '../../model/service-route.js'
 import type { ProxyContext, ProxyPart } from '../proxy/context.js'
@@ -32,6 +33,8 @@ export class HttpRoutes implements ProxyPart {
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
   #services: readonly ServiceRoute[] = []
   #index = new RouteIndex<Entry>([])
+  /** The hosts with a certificate that are IP addresses. */
+  #addresses: readonly string[] = []
   #schemes: readonly Scheme[] = []
   #front: Front | undefined
 
@@ -74,30 +77,40 @@ export class HttpRoutes implements ProxyPart {
     return holder && `port ${claim.port} is published by service ${holder.name}`
   }
 
+  /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */
+  whyUnserved(): string | undefined {
+    const reasons = this.#schemes.map((scheme) => this.whyClosed(scheme))
+    return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
+  }
+
   #read(services: readonly ServiceRoute[]): void {
     const entries = services.flatMap(entriesOf)
     this.#services = services
     this.#index = new RouteIndex(entries)
+    this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)
+    this.#front?.forgetCertificates()
     this.#schemes = entries.length === 0 ? [] : entries.some(({ tls }) => tls) ? ['http', 'https'] : ['http']
   }
 
   #wanted(scheme: Scheme): Wanted {
     this.#front ??= new Front({
       counters: this.#context.counters,
-      certificateFor: (host) => this.#certificateFor(plainHost(host)),
+      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
+      // Behind address translation, the local address is not the address that the client used.
+      certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
       serve: (request, response, origin) => this.#serve(request, response, origin),
     })
     return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => this.#front?.accept(client, scheme) }
   }
 
-  #certificateFor(host: string): SecureContext | undefined {
+  #certifiedEntry(host: string): Entry | undefined {
     const entry = this.#index.ofHost(host).find(({ pem }) => pem !== undefined)
     try {
       if (entry !== undefined) entry.context ??= createSecureContext({ cert: entry.pem, key: entry.pem })
     } catch {
       this.#context.counters.add('unusable_certificates') // this node's OpenSSL may be stricter than the leader's
     }
-    return entry?.context
+    return entry?.context && entry
   }
 
   #serve(request: IncomingMessage, response: ServerResponse, origin: Origin): void {
@@ -114,13 +127,13 @@ export class HttpRoutes implements ProxyPart {
     } else if (entry === undefined) {
       counters.add('unrouted_requests')
       reply(response, 404, 'no route takes this host and path\n')
-    } else if (origin.scheme === 'http' && entry.tls !== undefined && entry.redirect !== false) {
+    } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
       reply(response, 308, '', { Location: this.#secureUrl(target) })
     } else {
       const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
       new Exchange(this.#exchanges, request, response, {
         to: { ...entry.to, source: origin.address },
-        path: (target.path.slice(prefix.length) || '/') + target.query,
+        path: withoutPrefix(target.path, prefix) + target.query,
         headers: requestHeaders(request, target, origin).concat(prefix === '' ? [] : ['X-Forwarded-Prefix', prefix]),
         bodyBytesMax: entry.bodyBytesMax ?? Number.POSITIVE_INFINITY,
       }).start()

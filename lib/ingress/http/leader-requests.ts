@@ -50,7 +50,7 @@ async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>
   const { ports = [], ownHost } = local.all.get(task) ?? {}
   const number = findPort(ports, port)?.at.port ?? port.target ?? 0
   try {
-    const stream = local.connect(task, port)
+    const stream = local.connect(task, port, 'tcp')
     await once(stream, 'connect', { signal: AbortSignal.timeout(probeMs) }).finally(() => stream.destroy())
     return {}
   } catch (error) {

@@ -46,8 +46,38 @@ export function wantsUpgrade({ headers }: Pick<Head, 'headers'>): boolean {
   return upgrade !== undefined && /\bupgrade\b/i.test(connection) && !/h2c/i.test(upgrade) && !hasBody({ headers })
 }
 
-/** Names and values in turn, in their original case and order. */
-export function endToEndHeaders({ headers, rawHeaders }: Head, except?: RegExp): string[] {
+/** Whether the response is a stream of server-sent events without a known end. */
+export function isEventStream({ headers }: Pick<Head, 'headers'>): boolean {
+  return headers['content-length'] === undefined && /^text\/event-stream\b/i.test(headers['content-type'] ?? '')
+}
+
+/** Whether the bytes begin with the head of an upgrade or of an event stream. */
+export function isStreamHead(bytes: Buffer): boolean {
+  if (bytes.toString('latin1', 0, 7) !== 'HTTP/1.') return false
+  const end = bytes.indexOf('\r\n\r\n')
+  return /^HTTP\/1\.\d 101|\ncontent-type:[ \t]*text\/event-stream\b/i.test(
+    bytes.toString('latin1', 0, end < 0 ? undefined : end),
+  )
+}
+
+/** A head as it goes on the wire, in Latin-1. */
+export function headText(status: number, message: string, headers: readonly string[]): string {
+  const lines = pairsOf(headers).map(([name, value]) => `${name}: ${value}\r\n`)
+  return `HTTP/1.1 ${status} ${message}\r\n${lines.join('')}\r\n`
+}
+
+/** Whether the client waits for status 100 before it sends its body (RFC 9110 §10.1.1). */
+export function expectsContinue(request: Pick<IncomingMessage, 'headers' | 'httpVersion'>): boolean {
+  return request.httpVersion === '1.1' && hasBody(request) && /\b100-continue\b/i.test(request.headers.expect ?? '')
+}
+
+/** The trailers of a request, without the fields that only the proxy may set. */
+export function requestTrailers({ headers, rawTrailers }: Pick<IncomingMessage, 'headers' | 'rawTrailers'>): [string, string][] {
+  return pairsOf(endToEndHeaders({ headers, rawHeaders: rawTrailers }, replaced))
+}
+
+/** Names and values in turn, in their original case. Their order stays too, except as `withLengthLast` needs. */
+export function endToEndHeaders({ headers, rawHeaders }: Pick<Head, 'headers' | 'rawHeaders'>, except?: RegExp): string[] {
   const named = new Set(
     headers.connection
       ?.toLowerCase()
@@ -61,7 +91,15 @@ export function endToEndHeaders({ headers, rawHeaders }: Head, except?: RegExp):
     const key = name.toLowerCase()
     if (!hopByHop.test(key) && !named.has(key) && !except?.test(key)) kept.push(name, rawHeaders[index + 1] as string)
   }
-  return kept
+  return headers['content-disposition'] === undefined ? kept : withLengthLast(kept)
+}
+
+/** Node decodes a Content-Disposition as UTF-8 if it follows Content-Length, which changes its bytes or makes it invalid. */
+function withLengthLast(headers: readonly string[]): string[] {
+  const rank = ([name]: readonly [string, string]): number => Number(name.toLowerCase() === 'content-length')
+  return pairsOf(headers)
+    .sort((a, b) => rank(a) - rank(b))
+    .flat()
 }
 
 export function requestHeaders(request: Head, { authority }: Target, { scheme, address, localPort }: Origin): string[] {

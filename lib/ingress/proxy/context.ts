@@ -1,8 +1,10 @@
 /** What the parts of a proxy share. */
 import type { Balancer, RouteTable } from '../../discovery/index.js'
+import type { ServiceRoute } from '../../model/service-route.js'
 import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'
-import type { LocalTasks } from './local-tasks.js'
+import type { LocalTasks, TaskConnection } from './local-tasks.js'
+import type { OpenConnections } from './open-connections.js'
 
 export interface ProxyContext {
   readonly routes: RouteTable
@@ -10,10 +12,19 @@ export interface ProxyContext {
   readonly dialer: Dialer
   readonly listeners: Listeners
   readonly local: LocalTasks
+  readonly passages: OpenConnections<Passage>
   readonly counters: Counters
   warn(message: string): void
   /** The address of ports that name none. Undefined means all addresses. */
   publishAddress(): string | undefined
+}
+
+/** A request or a connection that passes through this node. A stopping node waits for these, and for no other client. */
+export interface Passage extends TaskConnection {
+  /** As it was at the start, because the service may be removed meanwhile. */
+  readonly service: ServiceRoute | undefined
+  /** Set once the task has answered with an upgrade or an event stream. */
+  stream?: { readonly task: string; close(): void } | undefined
 }
 
 /** One way into the cluster, such as the published ports. */

@@ -8,11 +8,14 @@ import type { ServiceRoute, TaskRoute } from '../../model/service-route.js'
 import type { Notice } from '../tunnel/tunnel.js'
 import type { Tunnels } from '../tunnel/tunnels.js'
 import type { Counters } from './context.js'
+import type { Carries } from './drain-rules.js'
 import { Holds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
 
 export interface Destination extends Choice {
   readonly port: PortRef
+  /** Default 'tcp'. */
+  readonly carries?: Carries
   /** Connect to this task only, by id. */
   readonly task?: string | undefined
   /** Offers an idle connection from an earlier `dial` to the chosen task. */
@@ -87,7 +90,7 @@ export class Dialer {
         continue
       }
       try {
-        return { task: task.id, stream: to.reuse?.(task.id) ?? (await this.#openCounted(task, to.port)) }
+        return { task: task.id, stream: to.reuse?.(task.id) ?? (await this.#openCounted(task, to)) }
       } catch (error) {
         why = messageOf(error)
         tried = (tried ?? new Set<string>()).add(task.id)
@@ -99,10 +102,10 @@ export class Dialer {
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
-  open({ id, node, address }: Located, port: PortRef): Promise<Duplex> {
+  open({ id, node, address }: Located, { port, carries = 'tcp' }: Destination): Promise<Duplex> {
     const { node: self, local, tunnels, balancer } = this.#world
     const beganMs = performance.now()
-    const request = { task: id, port, isLastResort: balancer.isAvoided(id, beganMs) }
+    const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs) }
     return new Promise((resolve, reject) => {
       let stream: Duplex | undefined
       let isSettled = false
@@ -124,7 +127,7 @@ export class Dialer {
       }
       const timer = setTimeout(() => fail(new Error(`task ${id} did not answer within ${attemptMs} ms`)), attemptMs)
       try {
-        if (node === self) watch(local.connect(id, port))
+        if (node === self) watch(local.connect(id, port, carries))
         else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(request)), fail)
       } catch (error) {
         fail(error)
@@ -142,7 +145,7 @@ export class Dialer {
   }
 
   /** Takes a notice from the task's own node. */
-  notice(task: string, notice: Notice): void {
+  notice(task: string, notice: Exclude<Notice, 'closeStreams'>): void {
     if (notice === 'draining') this.#world.balancer.withdraw(task)
     else this.#world.balancer.avoid(task, performance.now() + unhealthyMs)
     this.#notify(task)
@@ -155,12 +158,12 @@ export class Dialer {
     return local.all.has(to.task) ? { id: to.task, node, address: '' } : routes.task(to.task)
   }
 
-  async #openCounted(task: Located, port: PortRef): Promise<Duplex> {
+  async #openCounted(task: Located, to: Destination): Promise<Duplex> {
     const { balancer } = this.#world
     const uncount = (): void => balancer.count(task.id, -1)
     balancer.count(task.id, 1)
     try {
-      const stream = await this.open(task, port)
+      const stream = await this.open(task, to)
       if (stream.destroyed) throw stream.errored
       return stream.on('close', uncount)
     } catch (error) {

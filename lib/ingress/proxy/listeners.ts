@@ -39,7 +39,7 @@ const quickRetriesMs = [2, 10, 50, 200, 500]
 const retryMs = 1_000
 
 export class Listeners {
-  readonly clients = new OpenConnections()
+  readonly clients = new OpenConnections<Socket>()
   /** Whether a client of a wanted port meant to reach something else. Such a client is reset. */
   isStray: (client: Socket) => boolean = () => false
   readonly #world: ListenersWorld
@@ -72,11 +72,18 @@ export class Listeners {
     return (await this.#byOwner.get(owner)?.get(formatClaim(claim))?.status()) ?? { state: 'closed' }
   }
 
+  /** The ports for clients outside the cluster, without waiting for any. */
+  shared(): readonly { readonly owner: string; readonly status: ListenerStatus }[] {
+    return [...this.#byOwner].flatMap(([owner, listeners]) =>
+      [...listeners.values()].filter(({ wanted }) => wanted.isShared).map(({ current }) => ({ owner, status: current })),
+    )
+  }
+
   /** Counts a new client of any port. Returns false if the node is full and has reset the client. */
   admit(client: Socket): boolean {
     const isFull = this.clients.size >= clientsMax
     this.#world.counters.add(isFull ? 'refused' : 'connections')
-    this.clients.add(client.on('error', ignore))
+    this.clients.add(client.on('error', ignore), client)
     if (isFull) reset(client)
     return !isFull
   }
@@ -118,6 +125,10 @@ class PortListener {
   start(): this {
     void this.#run()
     return this
+  }
+
+  get current(): ListenerStatus {
+    return this.#status
   }
 
   async status(): Promise<ListenerStatus> {

@@ -3,12 +3,14 @@
  * out, no node can send it anything new, and the count of its connections is exact.
  */
 import { createSocket } from 'node:dgram'
-import { connect, isIPv6 } from 'node:net'
+import { isIPv6, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { HostPort } from '../../base/host-port.js'
 import { findPort, type PortRef } from '../../discovery/index.js'
 import type { TaskPort } from '../../model/port.js'
+import type { Carries } from './drain-rules.js'
 import { OpenConnections } from './open-connections.js'
+import { RequestSocket } from './request-socket.js'
 import { ignore } from './splice.js'
 
 export interface LocalPort extends TaskPort {
@@ -26,10 +28,19 @@ export interface LocalTask {
   readonly ownHost: string | undefined
   /** Its last health probe failed. */
   readonly isUnhealthy?: boolean
+  /** Its service's drain time. The task keeps it, because a removed service has no route. */
+  readonly drainMs?: number | undefined
 }
 
+export interface TaskConnection {
+  readonly socket: Duplex
+  readonly carries: Carries
+}
+
+type ConnectedTask = LocalTask & { readonly open: OpenConnections<TaskConnection> }
+
 export class LocalTasks {
-  readonly #tasks = new Map<string, LocalTask & { readonly open: OpenConnections }>()
+  readonly #tasks = new Map<string, ConnectedTask>()
 
   get all(): ReadonlyMap<string, LocalTask> {
     return this.#tasks
@@ -39,28 +50,31 @@ export class LocalTasks {
     this.#tasks.set(id, { ...task, open: this.#tasks.get(id)?.open ?? new OpenConnections() })
   }
 
-  /** Refuses new connections at once. Resolves when the open connections have closed. */
-  async remove(id: string): Promise<void> {
+  /** Refuses new connections at once. Returns the task with its open connections. */
+  remove(id: string): ConnectedTask | undefined {
     const task = this.#tasks.get(id)
     this.#tasks.delete(id)
-    await task?.open.closed()
+    return task
   }
 
   /** The stream emits `connect`, or closes with the reason in `errored`. @throws {Error} if there is no such task or port */
-  connect(id: string, ref: PortRef): Duplex {
+  connect(id: string, ref: PortRef, carries: Carries): Duplex {
     const task = this.#tasks.get(id)
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
     const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
     if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
-    const stream =
-      ref.protocol === 'udp' ? connectUdp(at) : connect({ host: at.host, port: at.port, allowHalfOpen: true, noDelay: true })
-    task.open.add(stream.on('error', ignore))
-    return stream
+    const socket = ref.protocol === 'udp' ? connectUdp(at) : connectTcp(at, carries)
+    task.open.add(socket.on('error', ignore), { socket, carries })
+    return socket
   }
 }
 
 function undeclared({ ownHost }: LocalTask, { target = 0 }: PortRef): HostPort | undefined {
   return ownHost === undefined || target < 1 || target > 65_535 ? undefined : { host: ownHost, port: target }
+}
+
+function connectTcp({ host, port }: HostPort, carries: Carries): Socket {
+  return new (carries === 'http' ? RequestSocket : Socket)({ allowHalfOpen: true }).setNoDelay(true).connect({ host, port })
 }
 
 /** Replies that wait for a slow tunnel. Further replies are dropped, as a network would drop them. */

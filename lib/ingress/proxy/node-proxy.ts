@@ -20,10 +20,12 @@ import type { Notice, TunnelUser } from '../tunnel/tunnel.js'
 import { Tunnels } from '../tunnel/tunnels.js'
 import { Counters, type ProxyContext, type ProxyPart } from './context.js'
 import { Dialer } from './dialer.js'
+import { Drains } from './drains.js'
 import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
+import { whyNotServing } from './serving.js'
 import { ignore, splice } from './splice.js'
 
 export interface ProxyIdentity {
@@ -51,8 +53,7 @@ export class NodeProxy {
   readonly #virtual: VirtualNetworks
   readonly #loopback: LoopbackPorts
   readonly #parts: readonly ProxyPart[]
-  /** Connections from other nodes to the tasks of this node. */
-  readonly #served = new OpenConnections()
+  readonly #drains: Drains
   readonly #ticker = setInterval(() => this.#tick(), 1_000)
   #surroundings: Surroundings | undefined
   #reported: unknown
@@ -72,12 +73,14 @@ export class NodeProxy {
       routes,
       balancer,
       local,
+      passages: new OpenConnections(),
       counters,
       warn,
       dialer: new Dialer({ node, routes, balancer, local, counters, tunnels: this.#tunnels }),
       listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
       publishAddress: () => this.#surroundings?.publishAddress,
     }
+    this.#drains = new Drains(this.#context, (task) => this.#announce(task, 'closeStreams'))
     this.#published = new PublishedPorts(this.#context)
     this.#virtual = new VirtualNetworks(this.#context)
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
@@ -118,10 +121,18 @@ export class NodeProxy {
 
   /** The drain barrier. Each node confirms by closing its connections to the task; a dead node's tunnel closes by itself. */
   async drain(task: string): Promise<void> {
-    const closed = this.#context.local.remove(task)
+    const closed = this.#drains.ofTask(task)
     this.#announce(task, 'draining')
     this.#refresh()
     await closed
+  }
+
+  /** Any answer shows that the proxy is not frozen. */
+  ping(): void {}
+
+  /** Empty while clients outside the cluster can use this node. */
+  whyNotServing(): readonly string[] {
+    return whyNotServing(this.#context.listeners.shared(), this.#http.whyUnserved())
   }
 
   findObstacle(service: string): Promise<Obstacle | undefined> {
@@ -150,14 +161,14 @@ export class NodeProxy {
   /** Closes the published ports. Other parts go on, because draining tasks may still call other services. */
   stopListening(): void {
     this.#context.listeners.closeShared()
+    this.#drains.beginStop()
   }
 
-  /** Closes all ports, and resolves when all connections have closed. */
+  /** Closes all ports, and resolves when no connection is left that a drain waits for. */
   async finish(): Promise<void> {
     this.#context.listeners.close()
     for (const part of this.#parts) part.finish?.()
-    await this.#context.listeners.clients.closed()
-    await this.#served.closed()
+    await this.#drains.ofNode()
     await this.#tunnels.end()
   }
 
@@ -165,13 +176,19 @@ export class NodeProxy {
   stop(): void {
     clearInterval(this.#ticker)
     this.#context.listeners.close()
-    this.#context.listeners.clients.destroy()
+    for (const client of this.#context.listeners.clients.all()) client.destroy()
+    this.#drains.stop()
     this.#tunnels.stop()
   }
 
   #announce(task: string, notice: Notice): void {
     this.#tunnels.announce(task, notice)
-    this.#context.dialer.notice(task, notice)
+    this.#heed(task, notice)
+  }
+
+  #heed(task: string, notice: Notice): void {
+    if (notice === 'closeStreams') this.#drains.closeStreamsTo(task)
+    else this.#context.dialer.notice(task, notice)
   }
 
   #refresh(): void {
@@ -181,13 +198,15 @@ export class NodeProxy {
   }
 
   #tunnelUser(node: string): TunnelUser {
-    const { routes, local, dialer, counters } = this.#context
+    const { routes, local, passages, counters } = this.#context
     return {
-      serve: ({ task, port, isLastResort }, stream, accept) => {
-        this.#served.add(stream)
+      // A connection from an older node may carry an open request, which must keep its time.
+      serve: ({ task, port, isLastResort, carries = 'http' }, stream, accept) => {
+        const service = routes.service(local.all.get(task)?.service ?? '')
+        if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service })
         try {
           if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
-          const upstream = local.connect(task, port)
+          const upstream = local.connect(task, port, carries)
           const abandon = (): unknown => upstream.destroy()
           stream.on('close', abandon)
           upstream.on('error', (error) => stream.destroy(error))
@@ -199,8 +218,8 @@ export class NodeProxy {
           stream.destroy(error as Error)
         }
       },
-      // A node speaks only for its own tasks.
-      notice: (task, notice) => routes.task(task)?.node === node && dialer.notice(task, notice),
+      // A node speaks only for its own tasks. A task of a removed service has no route, but may still drain.
+      notice: (task, notice) => (routes.task(task)?.node ?? node) === node && this.#heed(task, notice),
       malformed: () => counters.add('malformed_frames'),
     }
   }

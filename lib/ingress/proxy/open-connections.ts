@@ -1,32 +1,38 @@
-import type { Duplex } from 'node:stream'
+import type { EventEmitter } from 'node:events'
 import { type Deferred, deferred } from '../../base/deferred.js'
 
-/** A set of open connections that can be waited for. */
-export class OpenConnections {
-  readonly #open = new Set<Duplex>()
+/** Connections or responses, each with some facts, until they emit `close`. */
+export class OpenConnections<Facts> {
+  readonly #open = new Map<EventEmitter, Facts>()
   #emptied: Deferred<void> | undefined
 
   get size(): number {
     return this.#open.size
   }
 
-  add(stream: Duplex): void {
-    this.#open.add(stream)
-    stream.on('close', () => {
-      this.#open.delete(stream)
+  add(connection: EventEmitter, facts: Facts): void {
+    this.#open.set(connection, facts)
+    connection.on('close', () => {
+      this.#open.delete(connection)
       if (this.#open.size > 0) return
       this.#emptied?.resolve()
       this.#emptied = undefined
     })
   }
 
-  async closed(): Promise<void> {
-    if (this.#open.size === 0) return
-    this.#emptied ??= deferred()
-    await this.#emptied.promise
+  all(): readonly Facts[] {
+    return [...this.#open.values()]
   }
 
-  destroy(): void {
-    for (const stream of this.#open) stream.destroy()
+  /** Resolves when the last connection closes, or after `timeoutMs`. */
+  async emptied(timeoutMs: number): Promise<void> {
+    this.#emptied ??= deferred()
+    const emptied = this.#emptied
+    const timer = setTimeout(() => {
+      if (this.#emptied === emptied) this.#emptied = undefined
+      emptied.resolve()
+    }, timeoutMs)
+    await emptied.promise
+    clearTimeout(timer)
   }
 }

@@ -4,15 +4,32 @@ import type { Duplex } from 'node:stream'
 /** A connection that one side has closed is dropped after this long without traffic. Fully open connections may idle for ever. */
 const halfClosedIdleMs = 120_000
 
-/** Passes bytes both ways, with backpressure. An end passes as an end, and a failure as a reset. */
-export function splice(a: Duplex, b: Duplex): void {
-  forward(a, b)
-  forward(b, a)
+/** When a byte last passed, for both ends of each splice. */
+const traffic = new WeakMap<Duplex, Traffic>()
+
+interface Traffic {
+  readonly ends: readonly Duplex[]
+  atMs: number
 }
 
-function forward(from: Duplex, to: Duplex): void {
+/** Passes bytes both ways, with backpressure. An end passes as an end, and a failure as a reset. */
+export function splice(a: Duplex, b: Duplex): void {
+  const last = { ends: [a, b], atMs: performance.now() }
+  traffic.set(a, last).set(b, last)
+  forward(a, b, last)
+  forward(b, a, last)
+}
+
+/** The time since a byte passed in either direction. 0 before the splice, and while bytes wait for a slow reader. */
+export function silentMsOf(stream: Duplex): number {
+  const last = traffic.get(stream)
+  return last === undefined || last.ends.some((end) => end.writableLength > 0) ? 0 : performance.now() - last.atMs
+}
+
+function forward(from: Duplex, to: Duplex, last: Traffic): void {
   const resume = (): Duplex => from.resume()
   from.on('data', (chunk: Buffer) => {
+    last.atMs = performance.now()
     if (to.write(chunk)) return
     from.pause()
     to.once('drain', resume)

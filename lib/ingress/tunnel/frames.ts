@@ -18,6 +18,8 @@ export const frame = {
   draining: 9,
   /** The task named in the payload fails its health probe. Repeated every second while that is so. */
   unhealthy: 10,
+  /** Close the upgraded connections and event streams to the task named in the payload. Repeated while its drain lasts. */
+  closeStreams: 11,
 } as const
 
 export const headerBytes = 9

@@ -2,18 +2,21 @@ import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { PortRef } from '../../discovery/index.js'
 import { boolean, natural, object, oneOf, optional, string } from '../../wire/decode.js'
+import type { Carries } from '../proxy/drain-rules.js'
 import { FrameReader, frame, headerOf } from './frames.js'
 import { TunnelStream } from './stream.js'
 
 export interface OpenRequest {
   readonly task: string
   readonly port: PortRef
+  /** Nodes of releases before 0.5.0 do not send it. */
+  readonly carries?: Carries | undefined
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
 }
 
 /** What a node announces about one of its tasks. */
-export type Notice = 'draining' | 'unhealthy'
+export type Notice = 'draining' | 'unhealthy' | 'closeStreams'
 
 export interface TunnelUser {
   /** Connects `stream` to a task of this node. Calls `accept` before it writes, or destroys the stream with the reason. */
@@ -31,6 +34,7 @@ const nothing = Buffer.alloc(0)
 const readOpen = object({
   task: string,
   isLastResort: boolean,
+  carries: optional(oneOf('tcp', 'http')),
   port: object({ protocol: oneOf('tcp', 'udp'), name: optional(string), target: optional(natural), isOnly: optional(boolean) }),
 })
 
@@ -108,6 +112,7 @@ export class Tunnel {
     else if (type === frame.ping) this.#send(frame.pong, 0)
     else if (type === frame.draining) this.#user.notice(payload.toString(), 'draining')
     else if (type === frame.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
+    else if (type === frame.closeStreams) this.#user.notice(payload.toString(), 'closeStreams')
     else this.#streams.get(id)?.receive(type, payload)
   }
 

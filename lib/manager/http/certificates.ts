@@ -1,5 +1,6 @@
 /** Judges the certificates of routes. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { isIP } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.js'
@@ -34,7 +35,8 @@ export function certificateFault(pem: string, host: string, wallMs: number): str
     if (!leaf.checkPrivateKey(createPrivateKey({ key: pem, passphrase: '' }))) return 'does not belong to the private key'
     createSecureContext({ cert: pem, key: pem })
     // Only a wildcard certificate fits an arbitrary name below the domain.
-    if (host !== '*' && leaf.checkHost(host.replace('*', 'any-name-at-all')) === undefined)
+    const fitting = leaf.checkHost(host.replace('*', 'any-name-at-all')) ?? (isIP(host) === 0 ? undefined : leaf.checkIP(host))
+    if (host !== '*' && fitting === undefined)
       return `does not fit the host ${host}; it is for ${(leaf.subjectAltName ?? leaf.subject).slice(0, 200)}`
   } catch (error) {
     return `cannot be used: ${messageOf(error)}`

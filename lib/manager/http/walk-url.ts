@@ -50,8 +50,8 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
   }
   if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...allRoutes(view)])]
 
-  const { service, portIndex, tls, redirect = true } = route
-  const isRedirected = scheme === 'http' && tls !== undefined && redirect
+  const { service, portIndex } = route
+  const isRedirected = scheme === 'http' && index.redirects(host, route)
   steps.push(
     found(
       'route',

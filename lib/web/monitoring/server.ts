@@ -1,4 +1,4 @@
-/** Serves /metrics, /livez and /readyz. */
+/** Serves /metrics, /livez, /readyz and /servingz. */
 import { type HttpServer, sendJson, serveHttp } from '../http-server.js'
 import { type MetricValues, prometheusText } from './prometheus.js'
 
@@ -8,22 +8,35 @@ export interface Monitored {
   whyNotLive(): readonly string[]
   /** Empty while the peer is ready. */
   whyNotReady(): readonly string[]
+  /** Empty while the node passes clients to services. */
+  whyNotServing(): Promise<readonly string[]>
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
 export function serveMonitoring(listen: string, peer: Monitored): Promise<HttpServer> {
+  const probes = new Map<string, () => readonly string[] | Promise<readonly string[]>>([
+    ['/livez', () => peer.whyNotLive()],
+    ['/readyz', () => peer.whyNotReady()],
+    ['/servingz', () => peer.whyNotServing()],
+  ])
   return serveHttp('monitoring', listen, async ({ method }, response, path) => {
+    const probe = probes.get(path)
     if (method !== 'GET' && method !== 'HEAD') {
       sendJson(response.setHeader('allow', 'GET, HEAD'), 405, { error: 'use GET or HEAD' })
     } else if (path === '/metrics') {
-      const text = prometheusText({ ...(await peer.metrics()), skein_ready: Number(peer.whyNotReady().length === 0) })
+      const [metrics, unserved] = await Promise.all([peer.metrics(), peer.whyNotServing()])
+      const text = prometheusText({
+        ...metrics,
+        skein_ready: Number(peer.whyNotReady().length === 0),
+        skein_serving: Number(unserved.length === 0),
+      })
       response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text)
-    } else if (path === '/livez' || path === '/readyz') {
-      const reasons = path === '/livez' ? peer.whyNotLive() : peer.whyNotReady()
+    } else if (probe !== undefined) {
+      const reasons = await probe()
       const ok = reasons.length === 0
       sendJson(response, ok ? 200 : 503, { ok, reasons })
     } else {
-      sendJson(response, 404, { error: 'no such path; use /metrics, /livez or /readyz' })
+      sendJson(response, 404, { error: 'no such path; use /metrics, /livez, /readyz or /servingz' })
     }
   })
 }

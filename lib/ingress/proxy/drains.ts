@@ -1,0 +1,87 @@
+/** Waits for connections before a task or this node stops. `drain-rules` decides which connections count. */
+import type { Passage, ProxyContext } from './context.js'
+import { closesStreams, type Drain, waitsFor } from './drain-rules.js'
+import type { LocalTask, TaskConnection } from './local-tasks.js'
+import { silentMsOf } from './splice.js'
+
+/** A drain notices a connection that has fallen silent this much later at most. Each look visits all its connections. */
+const lookMs = 100
+
+export class Drains {
+  readonly #context: ProxyContext
+  readonly #closeStreamsEverywhere: (task: string) => void
+  #stoppingSinceMs: number | undefined
+  #closer: NodeJS.Timeout | undefined
+
+  /** @param closeStreamsEverywhere Makes every node, this one too, call `closeStreamsTo`. */
+  constructor(context: ProxyContext, closeStreamsEverywhere: (task: string) => void) {
+    this.#context = context
+    this.#closeStreamsEverywhere = closeStreamsEverywhere
+  }
+
+  /** Refuses new connections to the task at once. Resolves when the task may get its stop signal. */
+  async ofTask(id: string): Promise<void> {
+    const task = this.#context.local.remove(id)
+    if (task === undefined) return
+    const beganMs = performance.now()
+    while (task.open.size > 0) {
+      const isOutage = this.#stoppingSinceMs !== undefined || !this.#hasSubstitute(id, task)
+      const drain = { drainMs: task.drainMs, isOutage, elapsedMs: performance.now() - beganMs }
+      if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
+      if (!task.open.all().some((connection) => delays(drain, connection))) return
+      await task.open.emptied(lookMs)
+    }
+  }
+
+  /** The node's ports are closed, so the drain of all connections through this node begins. */
+  beginStop(): void {
+    this.#stoppingSinceMs ??= performance.now()
+    this.#closer ??= setInterval(() => {
+      for (const passage of this.#context.passages.all()) if (closesStreams(this.#drainOf(passage))) passage.stream?.close()
+    }, lookMs).unref()
+  }
+
+  /** Resolves when the proxy may end. */
+  async ofNode(): Promise<void> {
+    const { passages, local } = this.#context
+    this.beginStop()
+    while (passages.all().some((passage) => delays(this.#drainOf(passage), passage))) {
+      // These tasks are containers that outlive the peer.
+      for (const [id, task] of local.all) if (closesStreams(this.#stopDrain(task.drainMs))) this.#closeStreamsEverywhere(id)
+      await passages.emptied(lookMs)
+    }
+  }
+
+  /** Closes the upgraded connections and event streams that this node passes to the task. */
+  closeStreamsTo(task: string): void {
+    for (const { stream } of this.#context.passages.all()) if (stream?.task === task) stream.close()
+  }
+
+  stop(): void {
+    clearInterval(this.#closer)
+  }
+
+  /** No other task takes over a port in host mode. */
+  #hasSubstitute(id: string, { service, ports }: LocalTask): boolean {
+    const { routes, balancer } = this.#context
+    if (ports.some(({ published }) => published !== undefined)) return false
+    return routes
+      .ready(service)
+      .some(
+        (other) => other.id !== id && !other.isFailing && balancer.isOffered(other.id) && !balancer.silentNodes.has(other.node),
+      )
+  }
+
+  #drainOf({ service }: Passage): Drain {
+    return this.#stopDrain((this.#context.routes.service(service?.id ?? '') ?? service)?.drainMs)
+  }
+
+  #stopDrain(drainMs: number | undefined): Drain {
+    const nowMs = performance.now()
+    return { drainMs, isOutage: true, elapsedMs: nowMs - (this.#stoppingSinceMs ?? nowMs) }
+  }
+}
+
+function delays(drain: Drain, { carries, socket }: TaskConnection): boolean {
+  return waitsFor(drain, carries, silentMsOf(socket))
+}
