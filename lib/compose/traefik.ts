@@ -1,18 +1,34 @@
-/** Turns Traefik's labels for a router's rule and a service's port into routes. Its other labels are reported. */
-import type { Route } from '../model/http-route.js'
-import { hostForm, pathForm } from '../model/resolve-routes.js'
-import { type Findings, type Place, report } from './notes.js'
-import { defined, fieldAt, unlessEmpty } from './readers.js'
+/** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
+import { hostPatterns, isBelow, type Route, routeKey } from '../model/http-route.js'
+import { pathForm } from '../model/resolve-routes.js'
+import { type Findings, type Place, report, warn, withhold } from './notes.js'
+import { defined, unlessEmpty } from './readers.js'
 import type { FileService } from './service.js'
+import { itemsOf, type Labels, labelsOf, parseRule } from './traefik-labels.js'
 
-const ruleLabel = /^(traefik\.http\.routers\.[^.]+)\.rule$/
+const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
-const otherKnownLabel = /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:service|tls\.certresolver))$/
+const otherKnownLabel =
+  /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|entrypoints|tls|tls\.certresolver|tls\.options)|http\.middlewares\.[^.]+\.stripprefix\.prefixes)$/
 /** Middlewares that do not decide who may send a request. */
 const harmlessKinds = ['redirectscheme', 'compress', 'headers', 'retry', 'stripprefix']
+const publicEntryPoints = ['web', 'websecure', 'http', 'https']
+/** Stands for a path that is not known, which any route may cover. */
+const anyPath = '*'
 
-/** By name in lower case, because Traefik ignores the case. */
-type Labels = ReadonlyMap<string, { readonly value: string; readonly place: Place }>
+/** Why a router gives no route, although its rule could be one. */
+interface Restriction {
+  readonly place: Place
+  readonly why: string
+  /** The requests that no other router of the service may serve either. */
+  readonly guarded: readonly Route[]
+}
+
+interface Router {
+  readonly name: string
+  readonly routes: readonly Route[]
+  readonly restriction: Restriction | undefined
+}
 
 export function traefikRoutes(service: FileService, findings: Findings): readonly Route[] | undefined {
   const labels = labelsOf(service)
@@ -23,54 +39,121 @@ export function traefikRoutes(service: FileService, findings: Findings): readonl
   const guard = findGuard(labels)
   if (guard !== undefined)
     return report(guard, 'no routes are made, because this middleware may restrict access; write `x-skein-routes`', findings)
-  const routes = new Map<string, Route>()
-  for (const [name, { value, place }] of labels) {
-    const router = ruleLabel.exec(name)?.[1]
-    if (router === undefined) {
-      if (!portLabel.test(name) && !otherKnownLabel.test(name))
-        report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
-      continue
-    }
-    const matches = parseRule(value)
-    const port = portOf(labels, router)
-    const obstacle =
-      matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, router, port)
-    if (obstacle !== undefined) report(place, `${obstacle}; write \`x-skein-routes\``, findings)
-    for (const match of obstacle === undefined ? (matches ?? []) : []) {
-      // Stacks often have one router for HTTP and one for HTTPS, with the same rule.
-      const key = `${match.host}${match.path ?? ''}`.replace(/\/$/, '')
-      const isAcme = labels.has(`${router}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
-      routes.set(key, { ...routes.get(key), ...match, ...defined({ port, tls: isAcme ? 'acme' : undefined }) })
-    }
+  for (const [name, { place }] of labels)
+    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !namesOnlyStrippers(labels, name))
+      report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
+  const names = new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))
+  const routers = [...names].map((name) => readRouter(service, labels, name, findings))
+  const all = merged(routers.flatMap(({ routes }) => routes))
+  const withheld = new Set<string>()
+  for (const { restriction, routes } of routers) {
+    if (restriction === undefined) continue
+    const covering = all.filter((route) => restriction.guarded.some((guarded) => covers(route, guarded)))
+    const keys = [...new Set([...routes, ...covering].map(routeKey))]
+    for (const key of keys) withheld.add(key)
+    const words = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
+    withhold(restriction.place, words, { keys, routes: all }, findings)
   }
-  return unlessEmpty([...routes.values()])
+  const open = all.filter((route) => !withheld.has(routeKey(route)))
+  for (const router of routers) warnOfClearText(labels, router, open, findings)
+  return unlessEmpty(open)
 }
 
-function labelsOf({ given, field }: FileService): Labels {
-  const under = (labels: Readonly<Record<string, string>> | undefined, ...keys: string[]) =>
-    Object.entries(labels ?? {}).map(
-      ([name, value]) => [name.toLowerCase(), { value, place: fieldAt(field, ...keys, name) }] as const,
-    )
-  const all = [...under(given.labels, 'labels'), ...under(given.deploy?.labels, 'deploy', 'labels')]
-  return new Map(all.filter(([name]) => name.startsWith('traefik.')))
+function readRouter(service: FileService, labels: Labels, name: string, findings: Findings): Router {
+  const rule = labels.get(`${name}.rule`)
+  const matches = rule && parseRule(rule.value)
+  const port = portOf(labels, name)
+  const obstacle =
+    matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
+  if (rule !== undefined && obstacle !== undefined) report(rule.place, `${obstacle}; write \`x-skein-routes\``, findings)
+  const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
+    const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
+    return { ...match, ...defined({ port, tls: isAcme ? ('acme' as const) : undefined }) }
+  })
+  const stripped = withPrefixesStripped(labels, name, routes)
+  const uses = labels.get(`${name}.middlewares`)
+  const unfit = stripped === undefined && uses !== undefined
+  const why = 'a route can remove only its whole path, and this middleware removes something else'
+  return {
+    name,
+    routes: stripped ?? routes,
+    // A rule that cannot be read may match any request.
+    restriction:
+      privacyOf(labels, name, matches ?? [{ path: anyPath }]) ?? (unfit ? { place: uses.place, why, guarded: [] } : undefined),
+  }
 }
 
-/** Reads alternatives of Host, PathPrefix or both. Undefined for any other rule. */
-function parseRule(rule: string): readonly Route[] | undefined {
-  const routes: Route[] = []
-  for (const alternative of rule.replace(/\s/g, '').split('||')) {
-    const terms = new Map<string, readonly (string | undefined)[]>()
-    for (const term of alternative.replace(/^\((.*\))\)$/, '$1').split('&&')) {
-      const [, name, list = ''] = /^(Host|PathPrefix)\([`"](.*)[`"]\)$/.exec(term) ?? []
-      const values = list.split(/[`"],[`"]/)
-      if (name === undefined || terms.has(name) || !values.every((each) => (name === 'Host' ? hostForm : pathForm).test(each)))
-        return undefined
-      terms.set(name, values)
-    }
-    for (const host of terms.get('Host') ?? [undefined])
-      for (const path of terms.get('PathPrefix') ?? [undefined]) routes.push(defined({ host: host?.toLowerCase(), path }))
+function privacyOf(labels: Labels, router: string, matches: readonly Route[]): Restriction | undefined {
+  const options = labels.get(`${router}.tls.options`)
+  // Traefik applies TLS options in the handshake, so they guard every path of the host.
+  if (options !== undefined) {
+    const guarded = matches.map((match) => ({ ...match, path: anyPath }))
+    return { place: options.place, why: 'TLS options may demand a client certificate', guarded }
   }
-  return routes
+  const entryPoints = labels.get(`${router}.entrypoints`)
+  const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))
+  if (entryPoints === undefined || other === undefined) return undefined
+  const why = `entry point ${other} may be private (only ${publicEntryPoints.join(', ')} count as public)`
+  return { place: entryPoints.place, why, guarded: matches }
+}
+
+/** Whether the route would serve requests that the guarded rule matches. A route below the guarded path is public on purpose. */
+function covers({ host = '*', path = '/' }: Route, { host: guardedHost = '*', path: guardedPath = '/' }: Route): boolean {
+  const sharesHost = hostPatterns(guardedHost).includes(host) || hostPatterns(host).includes(guardedHost)
+  return sharesHost && (guardedPath === anyPath || isBelow(guardedPath, plainPath(path)))
+}
+
+/** Stacks often have one router for HTTP and one for HTTPS, with the same rule. */
+function merged(routes: readonly Route[]): readonly Route[] {
+  const byKey = new Map<string, Route>()
+  for (const route of routes) byKey.set(routeKey(route), { ...byKey.get(routeKey(route)), ...route })
+  return [...byKey.values()]
+}
+
+/** A prefix below a route's path becomes a route of its own. Undefined if routes cannot do what the middlewares do. */
+function withPrefixesStripped(labels: Labels, router: string, routes: readonly Route[]): readonly Route[] | undefined {
+  const [first, ...more] = itemsOf(labels.get(`${router}.middlewares`)).flatMap((name) => stripperOf(labels, name) ?? [])
+  if (first === undefined) return routes
+  if (more.length > 0) return undefined
+  const prefixes = itemsOf(labels.get(first)).map(plainPath)
+  const result: Route[] = []
+  for (const route of routes) {
+    const path = plainPath(route.path ?? '/')
+    // Traefik removes the first prefix that fits.
+    const fitting = prefixes.find((prefix) => isBelow(path, prefix))
+    if (fitting !== undefined && fitting !== path && fitting !== '/') return undefined
+    const below = prefixes.filter((prefix) => prefix !== path && isBelow(prefix, path) && pathForm.test(prefix))
+    const reachable = below.filter((prefix) => prefixes.find((each) => isBelow(prefix, each)) === prefix)
+    result.push(fitting === path ? { ...route, stripPath: true } : route)
+    result.push(...reachable.map((prefix) => ({ ...route, path: prefix, stripPath: true })))
+  }
+  return result
+}
+
+/** The name of the label with the middleware's prefixes, if it has one. */
+function stripperOf(labels: Labels, middleware: string): string | undefined {
+  const name = `${middlewarePrefix(middleware)}stripprefix.prefixes`
+  return labels.has(name) ? name : undefined
+}
+
+function namesOnlyStrippers(labels: Labels, name: string): boolean {
+  return name.endsWith('.middlewares') && itemsOf(labels.get(name)).every((each) => stripperOf(labels, each) !== undefined)
+}
+
+function plainPath(path: string): string {
+  return path.replace(/(?<=.)\/$/, '')
+}
+
+/** Traefik has certificates in its own files, which the labels do not name. */
+function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], findings: Findings): void {
+  const [tls, entryPoints] = [labels.get(`${name}.tls`), labels.get(`${name}.entrypoints`)]
+  const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => /^(?:websecure|https)$/i.test(each))
+  const asks = tls !== undefined && tls.value !== 'false' ? tls : isSecureOnly ? entryPoints : undefined
+  const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
+  const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
+  if (asks === undefined || clear === undefined) return
+  const words = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
+  warn(asks.place, words, findings)
 }
 
 /** The port of the Traefik service that the router names, else of its namesake, else the first. */
@@ -98,10 +181,15 @@ function obstacleOf(
 
 function findGuard(labels: Labels): Place | undefined {
   const uses = [...labels].filter(([name]) => /^traefik\.http\.routers\.[^.]+\.middlewares$/.test(name))
-  return uses.find(([, { value }]) => value.split(',').some((name) => name !== '' && !isHarmless(labels, name)))?.[1].place
+  return uses.find(([, label]) => itemsOf(label).some((name) => !isHarmless(labels, name)))?.[1].place
 }
 
 function isHarmless(labels: Labels, middleware: string): boolean {
-  const prefix = `traefik.http.middlewares.${middleware.trim().toLowerCase().replace(/@.*/, '')}.`
-  return [...labels.keys()].some((name) => harmlessKinds.some((kind) => name.startsWith(prefix + kind)))
+  const prefix = middlewarePrefix(middleware)
+  return [...labels.keys()].some((name) => name.startsWith(prefix) && harmlessKinds.includes(name.split('.')[4] ?? ''))
+}
+
+/** Labels define the middlewares of Docker's providers only. `auth@file` is another middleware than the labels' `auth`. */
+function middlewarePrefix(middleware: string): string {
+  return `traefik.http.middlewares.${middleware.toLowerCase().replace(/@(?:docker|swarm)$/, '')}.`
 }

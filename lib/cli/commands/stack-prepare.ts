@@ -6,6 +6,7 @@ import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
 import { withGenerations } from '../../compose/generations.js'
 import type { Stack } from '../../compose/load.js'
 import { inStartOrder } from '../../compose/relations.js'
+import { refuseLostRoutes } from '../../compose/withheld-routes.js'
 import { findLevel } from '../../model/level.js'
 import { refuseModeChange } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
@@ -51,6 +52,7 @@ export async function prepareDeploy(session: Session, given: Stack, flags: Prepa
   }
   const services = deployPlan(current, stack, flags)
   refuseImpossible(services)
+  refuseLostRoutes(stack.notHonoured, services)
   return { stack, services, networks, secrets, configs }
 }
 
