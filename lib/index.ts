@@ -20,7 +20,7 @@ export type {
   Turn,
 } from './api/duty-types.js'
 export type { ClusterEvent, EventOptions } from './api/event-types.js'
-export type { Hold, PathStep, UrlWhy } from './api/http-control.js'
+export type { Hold, PathStep, RouteCertificate, UrlWhy } from './api/http-control.js'
 export type {
   BuildOptions,
   BuildSpec,

@@ -24,6 +24,20 @@ export interface UrlWhy {
   readonly broken?: PathStep
 }
 
+/** The certificate of a host of the HTTP routes. */
+export interface RouteCertificate {
+  readonly host: string
+  /** The name of a service with a route for the host. */
+  readonly service: string
+  readonly source: 'acme' | 'secret'
+  /** `ordered`: the first order is under way. `failing`: the last order failed, which only the leader knows. */
+  readonly state: 'valid' | 'ordered' | 'failing' | 'expiring' | 'expired'
+  /** Absent while there is no certificate. */
+  readonly notAfter?: Date
+  /** A sentence with the cause. Absent in the states `valid` and `ordered`. */
+  readonly problem?: string
+}
+
 export interface HttpVerbs {
   /** A `forMs` of 0 ends the hold. */
   'routes.hold': [{ readonly ref: string; readonly forMs: number }, Hold]

@@ -11,7 +11,7 @@ import type { ServiceSpec } from '../model/service.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { Coordination } from './duty-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
-import type { Hold, UrlWhy } from './http-control.js'
+import type { Hold, RouteCertificate, UrlWhy } from './http-control.js'
 import type { Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
@@ -215,6 +215,8 @@ export interface CertificateAuthority {
   }[]
   /** During a rotation, the live nodes that still use a certificate from the old root. */
   readonly waitingFor: readonly string[]
+  /** The certificates of HTTP routes. Absent if no route has `tls`, and before release 0.5.0. */
+  readonly routes?: readonly RouteCertificate[]
 }
 
 export interface LogLine {

@@ -160,7 +160,21 @@ function findCertificates(facts: Facts): Finding {
     fine: (least) => `the first ends in ${span(least)}`,
     without: 'none is shown',
     remedy: 'see why it is not renewed in the log of that peer',
-    more: renewing.length === 0 ? [] : [watch(`${namesOf(renewing)} must renew for a new root`, 'wait for it (skein ca show)')],
+    more: [
+      ...(renewing.length === 0 ? [] : [watch(`${namesOf(renewing)} must renew for a new root`, 'wait for it (skein ca show)')]),
+      ...remarksOnRoutes(authority),
+    ],
+  })
+}
+
+function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark[] {
+  const remedies = {
+    acme: 'mend the cause, then order again with skein service restart',
+    secret: 'name a new secret in the route',
+  }
+  return (['acme', 'secret'] as const).flatMap((source) => {
+    const problems = routes.flatMap((each) => (each.source === source ? (each.problem ?? []) : []))
+    return problems.length === 0 ? [] : [watch(listOf(problems), remedies[source])]
   })
 }
 

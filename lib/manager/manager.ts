@@ -1,3 +1,4 @@
+import type { RouteCertificate } from '../api/http-control.js'
 import type { ManagerAddress, SessionApi } from '../api/session.js'
 import type { Status, Why } from '../api/types.js'
 import { type Deferred, deferred } from '../base/deferred.js'
@@ -25,7 +26,9 @@ import { LevelKeeper } from './duties/level-keeper.js'
 import { RootKeeper } from './duties/root-keeper.js'
 import { Engines } from './engines/engines.js'
 import { AcmeKeeper } from './http/acme-keeper.js'
+import { CertificateWatch } from './http/certificate-watch.js'
 import { Proxies } from './http/proxies.js'
+import { type Judged, judgeRouteCertificates } from './http/route-certificates.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
@@ -460,7 +463,7 @@ export class Manager {
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger }),
       new ImageKeeper(this.store, clock, this.#engines),
-      this.#newAcmeKeeper(),
+      ...this.#newCertificateDuties(),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
@@ -524,11 +527,22 @@ export class Manager {
     }
   }
 
-  #newAcmeKeeper(): AcmeKeeper {
+  #newCertificateDuties(): readonly [CertificateWatch, AcmeKeeper] {
     const [o, store] = [this.#o, this.store]
     const seal = (id: string, data: Uint8Array): Uint8Array => sealSecret(id, data, o)
-    this.#acme = new AcmeKeeper({ ...o, store, proxies: this.#proxies, seal, open: secretOpener(store, o) })
-    return this.#acme
+    const watch = new CertificateWatch({ ...o, store, judge: () => this.#judgeCertificates() })
+    const failed = (): void => watch.lookSoon()
+    this.#acme = new AcmeKeeper({ ...o, store, proxies: this.#proxies, seal, open: secretOpener(store, o), failed })
+    return [watch, this.#acme]
+  }
+
+  routeCertificates(): readonly RouteCertificate[] {
+    return this.#judgeCertificates().map(({ changesAtMs: _, ...certificate }) => certificate)
+  }
+
+  #judgeCertificates(): readonly Judged[] {
+    const world = { view: this.store.view(), wallMs: this.#o.clock.wallMs(), open: secretOpener(this.store, this.#o) }
+    return judgeRouteCertificates(world, (host) => (this.leading ? this.#acme?.failureOf(host) : undefined))
   }
 
   #controlWorld(): ControlWorld {
@@ -542,6 +556,7 @@ export class Manager {
       engines: this.#engines,
       proxies: this.#proxies,
       acmeFailure: (host) => this.#acme?.failureOf(host),
+      routeCertificates: () => this.routeCertificates(),
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
       electionMs: o.electionTicks * o.tickMs,
       dial: o.dial,

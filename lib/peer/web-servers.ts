@@ -99,6 +99,9 @@ export class WebServers {
     // A leader that loses its quorum must still report its own metrics.
     const services = peer.leading ? await peer.services.list({}, { deadlineMs: 2_000 }).catch(() => undefined) : undefined
     const view = manager()?.store.view()
-    return { ...peer.metrics(), ...(services && view && clusterMetrics(view, services.items)) }
+    return {
+      ...peer.metrics(),
+      ...(services && view && clusterMetrics(view, services.items, manager()?.routeCertificates() ?? [])),
+    }
   }
 }

@@ -13,7 +13,10 @@ export function clusterVerbs(world: ControlWorld, { once }: Writer): Handlers<Cl
       await once(head, () => world.rotateToken(role, head.requestId))
       return world.invite(role)
     },
-    'ca.show': async () => world.authority(),
+    'ca.show': async () => {
+      const routes = world.routeCertificates()
+      return { ...world.authority(), ...(routes.length > 0 && { routes }) }
+    },
     'ca.rotate': async (_, head) => {
       await once(head, () => world.rotateRoot(head.requestId))
       return world.authority()

@@ -1,6 +1,7 @@
 /** The interface between the control verbs and the manager. */
 
 import type { CallHead, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
+import type { RouteCertificate } from '../../api/http-control.js'
 import type { AskTask } from '../../api/task-access.js'
 import type { CertificateAuthority, Endpoint, LogLine, Status, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
@@ -25,6 +26,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly proxies: Proxies
   /** Why the last ACME order for the host failed. Only the leader knows. */
   acmeFailure(host: string): string | undefined
+  routeCertificates(): readonly RouteCertificate[]
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status

@@ -10,7 +10,8 @@ import { type AcmeOptions, acmeSecretName } from '../../model/http-route.js'
 import { allRoutes } from '../../store/http-routes.js'
 import type { Store } from '../../store/store.js'
 import type { Duty } from '../duties/leadership.js'
-import { newKey, orderCertificate } from './acme-order.js'
+import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
+import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { renewalMs } from './certificates.js'
 import { listProblems, type Proxies } from './proxies.js'
 
@@ -23,11 +24,22 @@ export interface AcmeWorld {
   readonly logger: Logger
   seal(id: string, data: Uint8Array): Uint8Array
   open(id: string): Uint8Array | undefined
+  /** Called after an order has failed. */
+  failed(): void
+}
+
+interface Failure {
+  /** Failed orders in a row. */
+  readonly count: number
+  readonly why: string
+  readonly retryAtMs: number
+  /** The authority's `Retry-After`, which no deploy shortens. */
+  readonly notBeforeMs: number
+  /** The versions of the services with the host. */
+  readonly versions: string
 }
 
 const hourMs = 3_600_000
-/** Pauses after failed orders, then an hour each. Public authorities allow only a few failed validations per name and hour. */
-const retriesMs = [15_000, 120_000, 600_000, 1_800_000]
 const orderMs = 120_000
 const pollMs = 1_000
 /** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
@@ -39,7 +51,7 @@ export class AcmeKeeper implements Duty {
   readonly name = 'acme'
   readonly #world: AcmeWorld
   readonly #stopping = new AbortController()
-  readonly #failures = new Map<string, { readonly count: number; readonly why: string; readonly retryAtMs: number }>()
+  readonly #failures = new Map<string, Failure>()
   #cancel: (() => void) | undefined
   #unsubscribe: (() => void) | undefined
   #work: Promise<void> = Promise.resolve()
@@ -88,8 +100,16 @@ export class AcmeKeeper implements Duty {
     return allRoutes(this.#world.store.view()).flatMap(({ tls, host }) => (tls === 'acme' ? [host] : []))
   }
 
+  /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */
   #dueMs(host: string): number {
-    return this.#failures.get(host)?.retryAtMs ?? renewalMs(this.#read(host))
+    const failure = this.#failures.get(host)
+    if (failure === undefined) return renewalMs(this.#read(host))
+    return Math.max(failure.notBeforeMs, failure.versions === this.#versionsOf(host) ? failure.retryAtMs : 0)
+  }
+
+  #versionsOf(host: string): string {
+    const routes = allRoutes(this.#world.store.view()).filter((route) => route.host === host && route.tls === 'acme')
+    return routes.map(({ service }) => `${service.id} ${service.specVersion}`).join()
   }
 
   async #renew(host: string): Promise<void> {
@@ -97,23 +117,31 @@ export class AcmeKeeper implements Duty {
     const overdue = new AbortController()
     const cancel = clock.after(orderMs, () => overdue.abort())
     const signal = AbortSignal.any([overdue.signal, this.#stopping.signal])
+    const versions = this.#versionsOf(host)
+    let notBeforeMs = 0
+    const limited = (retryAfter: unknown): void => {
+      notBeforeMs = Math.max(notBeforeMs, clock.wallMs() + retryAfterMs(retryAfter, clock.wallMs()))
+    }
     try {
-      const pem = await abortable(this.#order(host, signal), signal, 'order')
+      const pem = await abortable(this.#order(host, signal, limited), signal, 'order')
       await this.#write(host, pem)
       if (renewalMs(pem) <= clock.wallMs()) throw new Error('the new certificate is due for renewal already; check the clock')
       this.#failures.delete(host)
       logger.info({ host }, 'received a certificate')
     } catch (error) {
-      const count = this.#failures.get(host)?.count ?? 0
+      const count = (this.#failures.get(host)?.count ?? 0) + 1
       const why = overdue.signal.aborted ? `the order took longer than ${orderMs / 1000} s` : messageOf(error)
-      this.#failures.set(host, { count: count + 1, why, retryAtMs: clock.wallMs() + (retriesMs[count] ?? hourMs) })
-      if (!this.#stopping.signal.aborted) logger.warn({ host, error: why }, 'could not get a certificate')
+      const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
+      this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
+      if (this.#stopping.signal.aborted) return
+      logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: why }, 'could not get a certificate')
+      this.#world.failed()
     } finally {
       cancel()
     }
   }
 
-  async #order(host: string, signal: AbortSignal): Promise<string> {
+  async #order(host: string, signal: AbortSignal, limited: OrderWorld['limited']): Promise<string> {
     const { acme, clock, proxies } = this.#world
     if (acme === undefined) throw new Error('no authority is set; start every manager with --acme-directory, or the option acme')
     const stored = this.#read(acme.directory)
@@ -131,7 +159,7 @@ export class AcmeKeeper implements Duty {
         throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
       }
     }
-    return await orderCertificate(host, { ...acme, accountKey, signal, publish, pause: wait })
+    return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })
   }
 
   #read(subject: string): string | undefined {

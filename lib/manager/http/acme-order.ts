@@ -9,6 +9,8 @@ export interface OrderWorld extends AcmeOptions {
   readonly signal: AbortSignal
   /** Resolves when the nodes answer the challenge. */
   publish(token: string, answer: string): Promise<void>
+  /** Receives the `Retry-After` header of each answer with status 429 or 503 (RFC 8555 §6.6). */
+  limited(retryAfter: unknown): void
   /** Waits before the next poll. Rejects once the order is given up. */
   pause(): Promise<void>
 }
@@ -23,16 +25,31 @@ export async function orderCertificate(host: string, world: OrderWorld): Promise
   const { origin } = new URL(world.directory)
   // The library would repeat failed requests on timers that cannot be cancelled. The keeper repeats the whole order instead.
   const settings = { signal: world.signal, retryAttempt: Number.POSITIVE_INFINITY }
-  const { request } = acme.axios.interceptors
-  const hook = request.use((config) => (config.url?.startsWith(origin) ? Object.assign(config, settings) : config))
+  const { request, response } = acme.axios.interceptors
+  let limit: Error | undefined
+  const hook = request.use((config) => {
+    if (!config.url?.startsWith(origin)) return config
+    if (limit !== undefined) throw limit // no request follows a rate limit
+    return Object.assign(config, settings)
+  })
+  const listener = response.use((answer) => {
+    if (answer.config.signal === world.signal && (answer.status === 429 || answer.status === 503)) {
+      world.limited(answer.headers['retry-after'])
+      const detail: unknown = answer.data?.detail
+      limit = new Error(`the authority answered with status ${answer.status}${typeof detail === 'string' ? `: ${detail}` : ''}`)
+    }
+    return answer
+  })
   try {
     return await placeOrder(acme, host, world)
   } catch (cause) {
+    if (limit !== undefined) throw limit
     if (!(cause instanceof TypeError)) throw cause
     // acme-client 5 fails like this when no response arrives.
     throw new Error(`${world.directory} cannot be reached, or its TLS certificate is not trusted`, { cause })
   } finally {
     request.eject(hook)
+    response.eject(listener)
   }
 }
 

@@ -46,19 +46,28 @@ export function certificateFault(pem: string, host: string, wallMs: number): str
   return fromMs > wallMs ? `is not valid before ${new Date(fromMs).toISOString()}` : undefined
 }
 
-export function validityOf(pem: string): { readonly fromMs: number; readonly toMs: number } {
+export interface Validity {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+export function validityOf(pem: string): Validity {
   const { validFrom, validTo } = new X509Certificate(pem)
   return { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) }
 }
 
+export function readValidity(pem = ''): Validity | undefined {
+  try {
+    return validityOf(pem)
+  } catch {
+    return undefined // the text holds no certificate
+  }
+}
+
 /** After two thirds of its life, which leaves a 90-day certificate a month for failed attempts. 0 without a readable one. */
 export function renewalMs(pem = ''): number {
-  try {
-    const { fromMs, toMs } = validityOf(pem)
-    return fromMs + ((toMs - fromMs) * 2) / 3
-  } catch {
-    return 0
-  }
+  const { fromMs = 0, toMs = 0 } = readValidity(pem) ?? {}
+  return fromMs + ((toMs - fromMs) * 2) / 3
 }
 
 /**

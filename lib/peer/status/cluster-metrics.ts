@@ -1,3 +1,4 @@
+import type { RouteCertificate } from '../../api/http-control.js'
 import type { Service } from '../../api/types.js'
 import { nodeStates } from '../../model/node.js'
 import { taskStates } from '../../model/task.js'
@@ -5,13 +6,24 @@ import type { View } from '../../store/view.js'
 import type { Metrics } from '../types.js'
 
 /** Gauges of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once. */
-export function clusterMetrics(view: View, services: readonly Service[]): Metrics {
+export function clusterMetrics(view: View, services: readonly Service[], certificates: readonly RouteCertificate[]): Metrics {
   return {
     skein_nodes: countBy(nodeStates, view.nodes(), ({ state }) => state),
     skein_tasks: countBy(taskStates, view.tasks(), ({ observed }) => observed),
     skein_service_desired_tasks: Object.fromEntries(services.map(({ name, desired }) => [name, desired])),
     skein_service_running_tasks: Object.fromEntries(services.map(({ name, running }) => [name, running])),
+    // 0 while there is no certificate, so that one alert on the time left covers that case too.
+    skein_route_certificate_end_seconds: byHost(certificates, ({ notAfter }) => (notAfter?.getTime() ?? 0) / 1_000),
+    skein_route_certificate_ok: byHost(certificates, ({ problem }) => Number(problem === undefined)),
   }
+}
+
+/** A host with several certificates gets the lowest value. */
+function byHost(certificates: readonly RouteCertificate[], measure: (certificate: RouteCertificate) => number) {
+  const values = new Map<string, number>()
+  for (const each of certificates)
+    values.set(each.host, Math.min(measure(each), values.get(each.host) ?? Number.POSITIVE_INFINITY))
+  return Object.fromEntries(values)
 }
 
 function countBy<T, State extends string>(states: readonly State[], items: Iterable<T>, stateOf: (item: T) => State) {

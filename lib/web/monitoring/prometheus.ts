@@ -8,6 +8,7 @@ const labels = [
   ['skein_raft_peer_', 'raft_id'],
   ['skein_datagrams_dropped', 'reason'],
   ['skein_service_', 'service'],
+  ['skein_route_', 'host'],
   ['skein_nodes', 'state'],
   ['skein_tasks', 'state'],
 ] as const
