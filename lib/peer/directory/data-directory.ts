@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../storage/index.js'
 import { DirGuard } from './dir-guard.js'
+import { ignoreInGit } from './git-ignore.js'
 import { openStateDir, type StateDir } from './state-dir.js'
 
 /** A peer's storage: a directory with a database, or memory only. */
@@ -26,6 +27,7 @@ export class OwnDirectory {
     // Opening the database locks the directory, so it must come before any other access. A damaged database can be emptied: a
     // manager rebuilds its state from the log, and the managers resend a node's tasks.
     const storage = await LevelStorage.open(dir.db, { whenDamaged: 'empty' })
+    await ignoreInGit(path)
     const guard = await DirGuard.open(path)
     guard?.watch(clock, lost)
     return new OwnDirectory(dir, storage, guard)

@@ -14,6 +14,7 @@ import { diskFull, writeWhole } from '../../storage/index.js'
  * - `raft/`: a manager's log and snapshots
  * - `members`: the last known member list
  * - `tasks/`: task logs
+ * - `.gitignore`: keeps all this out of a repository
  * - `control.json`: how the CLI reaches the running peer (0600)
  */
 export interface StateDir {

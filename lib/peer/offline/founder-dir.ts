@@ -1,4 +1,5 @@
 /** Creates the directory of a founding manager whose tables are already filled. */
+
 import { access, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Founder } from '../../backup/index.js'
@@ -11,6 +12,7 @@ import { KeyStore, keyFile, type StoredKeys, sealSecret } from '../../security/i
 import { LevelStorage } from '../../storage/index.js'
 import { AppliedNote } from '../../store/applied-note.js'
 import type { Tables } from '../../store/index.js'
+import { ignoreInGit } from '../directory/git-ignore.js'
 import { openStateDir, type StoredIdentity, stateDirAt, unusable, writeIdentity } from '../directory/state-dir.js'
 import { planPeer } from '../joining/startup-plan.js'
 import { systemClock } from '../machine/system-world.js'
@@ -52,8 +54,8 @@ export async function planFounder({ dir, name, nowMs, random }: FounderOptions):
   }
 }
 
-/** Entries that a freshly formatted volume contains. */
-const notOurs = new Set(['lost+found'])
+/** Entries that hold no state: that of a freshly formatted volume, and what `rm dir/*` leaves behind. */
+const notOurs = new Set(['lost+found', '.gitignore'])
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_IN_USE (a peer runs there), ERR_SKEIN_PRECONDITION (it is not empty), ERR_SKEIN_DIR_UNUSABLE */
 export async function refuseUsed(dir: string): Promise<void> {
@@ -87,6 +89,7 @@ export async function writeFounder(path: string, founder: PlannedFounder, tables
     note.reached(tables.version)
     await note.close()
     await writeIdentity(dir, identity)
+    await ignoreInGit(path)
     isDone = true
   } finally {
     await storage.close()
