@@ -27,13 +27,22 @@ export interface TaskNames extends ContainerNames {
   variablesOf(task: AssignedTask, signal: AbortSignal): Promise<AssignedTask['serviceVariables']>
 }
 
+/** Tasks share their variables, and so also the text of each value. */
+const values = new WeakMap<ServiceVariable, string>()
+
+function addressOf(variable: ServiceVariable): string {
+  const value = values.get(variable) ?? `127.0.0.1:${variable.localPort}`
+  values.set(variable, value)
+  return value
+}
+
 /** A variable that the spec sets itself keeps its value. */
 export function withServiceVariables(
   spec: AssignedTask['spec'],
   variables: readonly ServiceVariable[] | undefined,
 ): AssignedTask['spec'] {
   if (variables === undefined) return spec
-  const addresses = Object.fromEntries(variables.map(({ variable, localPort }) => [variable, `127.0.0.1:${localPort}`]))
+  const addresses = Object.fromEntries(variables.map((each) => [each.variable, addressOf(each)]))
   return { ...spec, env: { ...addresses, ...spec.env } }
 }
 

@@ -13,6 +13,13 @@ export interface LocalAddress extends Pick<ServiceVariable, 'service' | 'localPo
   readonly portName?: string | number | undefined
 }
 
+interface Held {
+  readonly address: LocalAddress
+  users: number
+  /** By name. Tasks share these objects, because each task may have hundreds. */
+  readonly variables: Map<string, ServiceVariable>
+}
+
 export interface AddressesWorld {
   readonly routes: RouteTable
   readonly ports: Pick<TaskPorts, 'free' | 'release'>
@@ -27,8 +34,12 @@ const settleMs = { quiet: 300, most: 5_000 }
 
 export class LocalAddresses {
   readonly #world: AddressesWorld
-  /** By local port. A user is a task's id, or the app. */
-  readonly #held = new Map<number, { readonly address: LocalAddress; readonly users: Set<string> }>()
+  /** By local port. */
+  readonly #held = new Map<number, Held>()
+  /** The same, by service and port name. */
+  readonly #byName = new Map<string, Held>()
+  /** A user is a task's id, or the app. */
+  readonly #byUser = new Map<string, Held[]>()
   /** When each service with ports appeared in its stack, by id. */
   readonly #appeared = new Map<string, { readonly stack: string; readonly atMs: number }>()
   readonly #inTurn = limited(1)
@@ -54,16 +65,21 @@ export class LocalAddresses {
     const { routes } = this.#world
     await this.#settled(stackOf(serviceName, routes.services()), signal)
     const variables: ServiceVariable[] = []
-    for (const wanted of variablesFor(serviceName, spec.networks, routes.services()))
-      variables.push({ ...wanted, localPort: await this.take(id, wanted) })
+    for (const wanted of variablesFor(serviceName, spec.networks, routes.services())) {
+      const localPort = await this.take(id, wanted)
+      const shared = this.#held.get(localPort)?.variables
+      const variable = shared?.get(wanted.variable) ?? { ...wanted, localPort }
+      shared?.set(wanted.variable, variable)
+      variables.push(variable)
+    }
     return variables
   }
 
   /** All users of a service's port share one local port. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   take(user: string, { service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
     return this.#inTurn(async () => {
-      const known = this.all().find((each) => each.service === service && each.portName === portName)
-      const localPort = known?.localPort ?? (await this.#world.ports.free(`${service}/${portName}`))
+      const name = nameOf({ service, portName })
+      const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#world.ports.free(name))
       this.hold(user, [{ service, portName, localPort }])
       return localPort
     })
@@ -72,10 +88,15 @@ export class LocalAddresses {
   /** Also takes over the addresses of a task that has outlived the previous peer. Returns whether an address is new. */
   hold(user: string, addresses: readonly LocalAddress[]): boolean {
     const before = this.#held.size
+    const own = this.#byUser.get(user) ?? []
     for (const address of addresses) {
-      const held = this.#held.get(address.localPort) ?? { address, users: new Set<string>() }
-      held.users.add(user)
+      const held = this.#held.get(address.localPort) ?? { address, users: 0, variables: new Map() }
+      if (own.includes(held)) continue
+      own.push(held)
+      held.users++
+      this.#byUser.set(user, own)
       this.#held.set(address.localPort, held)
+      this.#byName.set(nameOf(held.address), held)
     }
     return this.#held.size > before
   }
@@ -83,11 +104,14 @@ export class LocalAddresses {
   /** Returns whether an address has lost its last user. */
   release(user: string): boolean {
     const before = this.#held.size
-    for (const [port, { address, users }] of this.#held) {
-      if (!users.delete(user) || users.size > 0) continue
-      this.#held.delete(port)
-      this.#world.ports.release(`${address.service}/${address.portName}`)
+    for (const held of this.#byUser.get(user) ?? []) {
+      if (--held.users > 0) continue
+      const name = nameOf(held.address)
+      this.#held.delete(held.address.localPort)
+      if (this.#byName.get(name) === held) this.#byName.delete(name)
+      this.#world.ports.release(name)
     }
+    this.#byUser.delete(user)
     return this.#held.size < before
   }
 
@@ -101,4 +125,9 @@ export class LocalAddresses {
       await pause(clock, leftMs, signal)
     }
   }
+}
+
+/** A port's name may consist of digits, so a number is written differently. */
+function nameOf({ service, portName = '' }: Omit<LocalAddress, 'localPort'>): string {
+  return `${service}${typeof portName === 'number' ? ':' : '/'}${portName}`
 }
