@@ -4,7 +4,7 @@ import type { StartedProxy } from './start-proxy.js'
 
 const tickMs = 1_000
 /** With fewer, a proxy that is only overloaded would lose its connections. With more, clients hang longer. */
-export const unansweredTicksMax = 10
+const unansweredTicksMax = 15
 
 /** Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the machine accuses nobody. */
 export function watchProxy(proxy: Pick<StartedProxy, 'call' | 'ended'>, clock: Pick<Clock, 'after'>, frozen: () => void): void {

@@ -159,7 +159,8 @@ t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes
     await converged(a, 'frozen')
     await eventually('the task’s node has given up on the tunnel', () => b.metrics().skein_ingress_lost_tunnels_total)
   } finally {
-    process.kill(proxy, 'SIGKILL')
+    // On a slow machine the peer has replaced its frozen proxy by now.
+    if (c.metrics().skein_ingress_pid === proxy) process.kill(proxy, 'SIGKILL')
     socket.destroy()
   }
   await a.services.scale('frozen', 1)
@@ -244,11 +245,15 @@ t.test('peers on one machine share a port, and a stopping peer lets its connecti
     ['running'],
   )
   const stopped = first.stop()
+  // A silent connection would not be waited for.
+  const busy = setInterval(() => socket.write('.'), 100)
+  t.teardown(() => clearInterval(busy))
   await eventually(
     'the other peer serves',
     async () => (await answers(hostD, published)) && second.metrics().skein_ingress_connections_total,
   )
-  t.equal(String(await exchange(socket, 'last')), 'last')
+  clearInterval(busy)
+  t.match(String(await exchange(socket, 'last')), /^\.*last$/)
   await stopped
   const idle = await greet(hostD, published)
   const cut = idle.socket.toArray().catch(() => [])

@@ -1,7 +1,7 @@
 /** Waits for connections before a task or this node stops. `drain-rules` decides which connections count. */
 import type { Passage, ProxyContext } from './context.js'
 import { closesStreams, type Drain, waitsFor } from './drain-rules.js'
-import type { LocalTask, TaskConnection } from './local-tasks.js'
+import type { LocalTask } from './local-tasks.js'
 import { silentMsOf } from './splice.js'
 
 /** A drain notices a connection that has fallen silent this much later at most. Each look visits all its connections. */
@@ -28,7 +28,7 @@ export class Drains {
       const isOutage = this.#stoppingSinceMs !== undefined || !this.#hasSubstitute(id, task)
       const drain = { drainMs: task.drainMs, isOutage, elapsedMs: performance.now() - beganMs }
       if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
-      if (!task.open.all().some((connection) => delays(drain, connection))) return
+      if (!task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, silentMsOf(socket)))) return
       await task.open.emptied(lookMs)
     }
   }
@@ -45,7 +45,7 @@ export class Drains {
   async ofNode(): Promise<void> {
     const { passages, local } = this.#context
     this.beginStop()
-    while (passages.all().some((passage) => delays(this.#drainOf(passage), passage))) {
+    while (passages.all().some((passage) => this.#delaysNode(passage))) {
       // These tasks are containers that outlive the peer.
       for (const [id, task] of local.all) if (closesStreams(this.#stopDrain(task.drainMs))) this.#closeStreamsEverywhere(id)
       await passages.emptied(lookMs)
@@ -72,6 +72,12 @@ export class Drains {
       )
   }
 
+  /** The end of the proxy cuts a connection, which a stop signal does not. So silence counts only from the start of the stop. */
+  #delaysNode(passage: Passage): boolean {
+    const drain = this.#drainOf(passage)
+    return waitsFor(drain, passage.carries, Math.min(silentMsOf(passage.socket), drain.elapsedMs))
+  }
+
   #drainOf({ service }: Passage): Drain {
     return this.#stopDrain((this.#context.routes.service(service?.id ?? '') ?? service)?.drainMs)
   }
@@ -80,8 +86,4 @@ export class Drains {
     const nowMs = performance.now()
     return { drainMs, isOutage: true, elapsedMs: nowMs - (this.#stoppingSinceMs ?? nowMs) }
   }
-}
-
-function delays(drain: Drain, { carries, socket }: TaskConnection): boolean {
-  return waitsFor(drain, carries, silentMsOf(socket))
 }
