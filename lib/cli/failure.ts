@@ -1,4 +1,5 @@
 import { messageOf, SkeinError } from '../base/errors.js'
+import { visibleJson, visibleMessage } from '../base/visible.js'
 import type { CliWorld } from './world.js'
 
 /** The error's code (see `base/errors`), or UNEXPECTED if it has none. */
@@ -17,10 +18,10 @@ export class FailureInJson extends Error {
 
 /** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
 export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json'): void {
-  world.stderr.write(`✖ ${codeOf(error)}: ${messageOf(error)}\n`)
+  world.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${messageOf(error)}`)}\n`)
   const stack =
     error instanceof Error && !(error instanceof SkeinError) && world.env.DEBUG !== undefined ? error.stack : undefined
-  if (stack !== undefined) world.stderr.write(`${stack}\n`)
+  if (stack !== undefined) world.stderr.write(`${visibleMessage(stack)}\n`)
   if (format === 'json') writeJsonFailure(world, codeOf(error), messageOf(error))
 }
 
@@ -29,5 +30,5 @@ export function jsonFailure(error: unknown): { readonly error: { readonly code: 
 }
 
 export function writeJsonFailure(world: CliWorld, code: string, message: string): void {
-  world.stdout.write(`${JSON.stringify({ error: { code, message } })}\n`)
+  world.stdout.write(`${visibleJson(JSON.stringify({ error: { code, message } }))}\n`)
 }

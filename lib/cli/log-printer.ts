@@ -1,5 +1,6 @@
 /** Prints task logs. A pipe receives the exact bytes. A terminal receives no control sequences except colours. */
 import type { LogLine } from '../api/types.js'
+import { visible } from '../base/visible.js'
 import { hasColours } from './print.js'
 import type { CliWorld, TextSink } from './world.js'
 
@@ -58,12 +59,4 @@ export function forTerminal(line: string, colours: boolean): string {
   const parts = text.split(style).map(visible)
   if (!colours || styles.length === 0) return parts.join('')
   return `${parts.map((part, index) => `${part}${styles[index] ?? ''}`).join('')}${plainStyle}`
-}
-
-/** Escapes control characters except tabs. This includes the C1 controls above U+007F, which some terminals obey. */
-function visible(text: string): string {
-  return text.replace(/[^\P{Cc}\t]/gu, (character) => {
-    const code = character.charCodeAt(0)
-    return code < 0x80 ? `^${String.fromCharCode(code ^ 0x40)}` : `\\x${code.toString(16)}`
-  })
 }

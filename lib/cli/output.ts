@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { type Column, type Paint, paintFor, table } from './print.js'
+import { visible, visibleJson } from '../base/visible.js'
+import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
 import type { CliWorld } from './world.js'
 
 export type Format = 'table' | 'json' | 'jsonl'
@@ -11,7 +12,16 @@ export interface OutputOptions {
   readonly wide: boolean
 }
 
-/** Data goes to stdout and messages go to stderr. With `json`, stdout holds exactly one JSON value. */
+/** A line may begin with a coloured sign. */
+type Line = string | { readonly sign: string; readonly tone: Tone; readonly text: string }
+
+/** One line, or a list of lines. A line feed within a line is shown as `^J`, because it can only come from a user's text. */
+export type Lines = Line | readonly Line[]
+
+/**
+ * Data goes to stdout and messages go to stderr. With `json`, stdout holds exactly one JSON value. Control characters are shown
+ * as text here, so commands need not escape anything.
+ */
 export class Output {
   readonly options: OutputOptions
   readonly paint: Paint
@@ -24,8 +34,8 @@ export class Output {
   }
 
   /** Prints a message for the user on stderr. */
-  say(text: string): void {
-    this.#world.stderr.write(`${text}\n`)
+  say(text: Lines): void {
+    this.#world.stderr.write(this.#shown(text))
   }
 
   list<Item>(
@@ -38,20 +48,20 @@ export class Output {
     const { format, quiet } = this.options
     if (format === 'json') this.#json(list)
     else if (format === 'jsonl') for (const item of items) this.#json(stale ? { ...item, stale } : item)
-    else if (quiet) for (const item of items) this.#text(`${idOf(item)}\n`)
+    else if (quiet) for (const item of items) this.#text(this.#shown(idOf(item)))
     else this.#text(table(items, columns, { width: this.tableWidth, paint: this.paint }))
   }
 
   /** One answer: `text` in the table format, `id` alone when quiet. */
-  value(value: object, text: string, id: string): void {
+  value(value: object, text: Lines, id: Lines): void {
     if (this.options.format !== 'table') this.#json(value)
-    else this.#text(`${this.options.quiet ? id : text}\n`)
+    else this.#text(this.#shown(this.options.quiet ? id : text))
   }
 
   /** Prints one item of a stream, such as a log line or an event. */
-  line(value: object, text: string): void {
+  line(value: object, text: Lines): void {
     if (this.options.format !== 'table') this.#json(value)
-    else this.#text(`${text}\n`)
+    else this.#text(this.#shown(text))
   }
 
   /** Resolves when there is room for more. */
@@ -62,7 +72,7 @@ export class Output {
 
   /** Prints a whole object as JSON, indented in every format except `jsonl`. */
   whole(value: object): void {
-    this.#text(`${JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2)}\n`)
+    this.#text(`${visibleJson(JSON.stringify(value, jsonValue, this.options.format === 'jsonl' ? 0 : 2))}\n`)
   }
 
   /** Prints one piece of a long answer. The caller is responsible for the format. */
@@ -75,16 +85,24 @@ export class Output {
     return this.options.wide ? undefined : this.#world.stdout.columns
   }
 
+  /** A pipe receives the exact bytes. A terminal receives their lines as text. */
   bytes(bytes: Uint8Array): void {
-    this.#world.stdout.write(bytes)
+    const { stdout } = this.#world
+    stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(visible).join('\n') : bytes)
   }
 
   sayStale(): void {
     this.say('(stale: this manager has no quorum)')
   }
 
+  #shown(text: Lines): string {
+    const show = (line: Line): string =>
+      typeof line === 'string' ? visible(line) : `${this.paint(line.tone, line.sign)} ${visible(line.text)}`
+    return `${[text].flat().map(show).join('\n')}\n`
+  }
+
   #json(value: unknown): void {
-    this.#text(`${JSON.stringify(value, jsonValue)}\n`)
+    this.#text(`${visibleJson(JSON.stringify(value, jsonValue))}\n`)
   }
 
   #text(text: string): void {

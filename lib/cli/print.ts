@@ -1,4 +1,5 @@
 import pc from 'picocolors'
+import { visible } from '../base/visible.js'
 import type { TextSink } from './world.js'
 
 export interface Column<Item> {
@@ -102,7 +103,7 @@ export function paintFor(sink: TextSink, env: Readonly<Record<string, string | u
 
 /** Replaces control characters with spaces, so that text from a task or a node cannot control the terminal. */
 export function printable(text: string): string {
-  return text.replace(/\p{Cc}+/gu, ' ')
+  return visible(text.replace(/\p{Cc}+/gu, ' '))
 }
 
 /** The text in at most `room` columns, ending in … when something is missing. */

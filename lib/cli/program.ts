@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { visible } from '../base/visible.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
 import { addUpCommand } from './commands/up.js'
 import { exitCodeHelp } from './exit-codes.js'
@@ -13,7 +14,19 @@ export async function buildProgram(world: CliWorld, finish: (code: number) => vo
     .description('Processes form a cluster and run services: Raft managers, replicated services, workers.')
     .version(world.version)
     .exitOverride()
-    .configureOutput({ writeOut: (text) => world.stdout.write(text), writeErr: (text) => world.stderr.write(text) })
+    .configureOutput({
+      writeOut: (text) => world.stdout.write(text),
+      writeErr: (text) => world.stderr.write(text),
+      // The message quotes the wrong word. Only commander's suggestion stands on a line of its own.
+      outputError: (text, write) =>
+        write(
+          `${text
+            .trimEnd()
+            .split(/\n(?=\(Did you mean [^\n]*$)/)
+            .map(visible)
+            .join('\n')}\n`,
+        ),
+    })
     .showHelpAfterError('(add --help for the usage)')
     .configureHelp(ownFlagsFirst)
     .addHelpText('after', exitCodeHelp)

@@ -1,6 +1,7 @@
 /** Waits until changes are done, several at once, with progress on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
 import type { Goal, Progress, Service } from '../api/types.js'
 import { isSkeinError } from '../base/errors.js'
+import { visibleMessage } from '../base/visible.js'
 import { exitCodeOf, exitCodes } from './exit-codes.js'
 import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'
@@ -73,7 +74,7 @@ export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes:
       output.say(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
   const [first, ...others] = failures
   if (first === undefined) return
-  for (const error of others) output.say(`✖ ${codeOf(error)}: ${error.message}`)
+  for (const error of others) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
   throw first
 }
 

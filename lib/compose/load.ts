@@ -1,5 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { isError, SkeinError } from '../base/errors.js'
+import { visible } from '../base/visible.js'
 import { refuseUnknown } from '../model/options.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
@@ -245,8 +246,8 @@ async function readText(file: string, cwd: string, read: ReadFile): Promise<stri
 
 function refusal(files: readonly string[], problems: readonly Note[], lines: LineBook): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const sorted = [...problems].sort((a, b) => a.line - b.line).map((note) => ({ ...note, ...lines.placeOf(note.line) }))
-  const words = sorted.map(
-    ({ file, path, line, why }) => `  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`,
+  const words = sorted.map(({ file, path, line, why }) =>
+    visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
   )
   const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`
   const { file, path, line } = sorted[0] as Note & { readonly file: string }

@@ -1,12 +1,15 @@
+import { inspect } from 'node:util'
 import createDebug from 'debug'
+import { isError, messageOf } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { visible } from '../base/visible.js'
 
 /** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
 export function debugLogger(): Logger {
   const to = (level: string) => {
     const print = createDebug(`skein:${level}`)
     return (o: object, msg: string): void => {
-      if (print.enabled) print('%s %o', msg, o)
+      if (print.enabled) print('%s %o', visible(msg), o)
     }
   }
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
@@ -46,7 +49,7 @@ export function stderrLogger(write: (text: string) => void = toStderr, nowMs: ()
     (level: 'warn' | 'error') =>
     (o: object, msg: string): void => {
       debug[level](o, msg)
-      const line = limit.pass(lineOf(o, msg), nowMs())
+      const line = limit.pass(logLine(o, msg), nowMs())
       if (line !== undefined) write(`skein: ${line}\n`)
     }
   return { ...debug, warn: to('warn'), error: to('error') }
@@ -66,10 +69,26 @@ function toStderr(text: string): void {
   stderr.write(text, () => setImmediate(done))
 }
 
-/** The message on one line, followed by the error unless the message already contains it. */
-function lineOf(o: object, msg: string): string {
-  const why = 'error' in o && typeof o.error === 'string' && !msg.includes(o.error) ? `: ${o.error}` : ''
-  return `${msg}${why}`.replace(/\s*\n\s*/g, ' ')
+/** One line with everything that the message does not already contain: the fields in brackets, and then the cause. */
+export function logLine(o: object, msg: string): string {
+  const fields = Object.entries(o).flatMap(([name, value]: [string, unknown]) => {
+    const texts = [value].flat().flatMap((each) => (each === undefined ? [] : textOf(each)))
+    return texts.every((text) => msg.includes(text)) ? [] : [{ name, text: texts.join(', ') }]
+  })
+  const isCause = ({ name }: { readonly name: string }): boolean => name === 'error' || name === 'why'
+  const facts = fields.filter((field) => !isCause(field)).map(({ name, text }) => `${name} ${text}`)
+  const head = facts.length === 0 ? msg : `${msg} (${facts.join(', ')})`
+  return visible(
+    [head, ...fields.filter(isCause).map(({ text }) => text)]
+      .join(': ')
+      .replace(/\s+/g, (gap) => (gap.includes('\n') ? ' ' : gap)),
+  )
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'object' && !isError(value)
+    ? inspect(value, { breakLength: Number.POSITIVE_INFINITY })
+    : messageOf(value)
 }
 
 export const loggerWords = 'expected debug, info, warn and error functions'

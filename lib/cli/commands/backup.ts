@@ -46,12 +46,22 @@ async function restore(session: Session, given: string, { name }: { readonly nam
   return exitCodes.done
 }
 
-function restoredText({ dir, cluster, name, backup: was, services, keys, secrets, configs, nodes }: RestoredCluster): string {
+function restoredText({
+  dir,
+  cluster,
+  name,
+  backup: was,
+  services,
+  keys,
+  secrets,
+  configs,
+  nodes,
+}: RestoredCluster): readonly string[] {
   const lines = [
     `✔ new cluster ${cluster} in ${dir}, from the backup of cluster ${was.cluster} made at ${was.created}`,
     `  services ${services}, keys ${keys}, secrets ${secrets}, configs ${configs}`,
     `start its first manager, ${name}, which says how others join: skein up --dir ${dir}`,
   ]
   if (nodes.length > 0) lines.push(`labels and availability wait for nodes that join under these names: ${nodes.join(' ')}`)
-  return lines.map(printable).join('\n')
+  return lines.map(printable)
 }

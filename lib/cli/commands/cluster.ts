@@ -20,7 +20,7 @@ async function status(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-function statusText(status: Status): string {
+function statusText(status: Status): readonly string[] {
   const { quorum } = status
   const has = quorum.reachable * 2 > quorum.voters
   const leader = status.leader === undefined ? '✖ none known' : `★ ${status.leaderName ?? status.leader} (${status.leader})`
@@ -32,7 +32,7 @@ function statusText(status: Status): string {
     ['level', `${status.level ?? 1}`],
     ['log', `committed ${status.commitIndex}, applied ${status.appliedIndex}`],
   ] as const
-  return rows.map(([name, value]) => `${name.padEnd(8)} ${value}`).join('\n')
+  return rows.map(([name, value]) => `${name.padEnd(8)} ${value}`)
 }
 
 async function invite(session: Session, role: NodeRole): Promise<ExitCode> {

@@ -25,8 +25,8 @@ async function examine(session: Session, ref: string | undefined): Promise<ExitC
   const nowMs = world.clock.wallMs()
   const findings = findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs })
   const safe = findings.every(({ state }) => state !== 'stop')
-  const lines = findings.map((finding) => `${output.paint(tones[finding.state], signs[finding.state])} ${lineOf(finding)}`)
-  output.value({ safe, findings }, lines.join('\n'), safe ? 'safe' : 'unsafe')
+  const lines = findings.map((finding) => ({ sign: signs[finding.state], tone: tones[finding.state], text: lineOf(finding) }))
+  output.value({ safe, findings }, lines, safe ? 'safe' : 'unsafe')
   return safe ? exitCodes.done : exitCodes.failed
 }
 

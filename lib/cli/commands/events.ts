@@ -29,6 +29,6 @@ async function showEvents(session: Session, flags: Pick<LogFlags, 'since' | 'fol
   return exitCodes.done
 }
 
-function textOf({ at, text, lines = [] }: ClusterEvent): string {
-  return [`${at.toISOString()} ${text}`, ...lines.map((line) => `  | ${line}`)].map(printable).join('\n')
+function textOf({ at, text, lines = [] }: ClusterEvent): readonly string[] {
+  return [`${at.toISOString()} ${text}`, ...lines.map((line) => `  | ${line}`)].map(printable)
 }

@@ -24,7 +24,7 @@ async function why(session: Session, url: string, { address }: { readonly addres
   const { steps, broken } = answer
   const lines = steps.map(({ step, state, text }) => `${state.padEnd(9)}${step.padEnd(16)}${text}`)
   const verdict = broken === undefined ? 'the request reaches a task' : `first broken step: ${broken.step}`
-  session.output.value(answer, [...lines, verdict].join('\n'), broken?.step ?? 'ok')
+  session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }
 

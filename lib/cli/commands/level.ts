@@ -21,7 +21,7 @@ async function show(session: Session): Promise<ExitCode> {
   const { items } = await cluster.nodes.list(session.call)
   const finding = findLevel({ level }, items)
   const waitsFor = finding.type === 'stay' ? finding.because : []
-  const text = [`level ${level}`, ...waitsFor.map(obstacleText)].join('\n')
+  const text = [`level ${level}`, ...waitsFor.map(obstacleText)]
   session.output.value({ level, waitsFor }, text, String(level))
   return exitCodes.done
 }

@@ -36,7 +36,7 @@ async function verify(session: Session, dir: string): Promise<ExitCode> {
   return report.damage.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
-function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, damage }: RaftDirReport): string {
+function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, damage }: RaftDirReport): readonly string[] {
   const lines = [`log in ${dir}`]
   for (const { file, records, entries, first, last, sizeBytes, tail } of segments) {
     const range =
@@ -62,7 +62,7 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
     lines.push(`  lost: ${lost}`, `  remedy: ${remedy}`)
   }
   if (damage.length === 0) lines.push('✔ a peer can start on it')
-  return lines.join('\n')
+  return lines
 }
 
 async function dump(session: Session, dir: string, range: DumpOptions): Promise<ExitCode> {
@@ -90,7 +90,7 @@ async function recover(session: Session, dir: string, { yes = false }: RecoverFl
 /** At most this many entries are listed. The rest are only counted. */
 const tailLinesMax = 20
 
-function recoverText({ dir, id, clusterId, members, removed, managers, ...log }: RaftDirRecovery): string {
+function recoverText({ dir, id, clusterId, members, removed, managers, ...log }: RaftDirRecovery): readonly string[] {
   const { commitIndex, lastIndex, term, becomesCommitted, state } = log
   const isDone = state === 'done'
   const lines = [
@@ -118,7 +118,7 @@ function recoverText({ dir, id, clusterId, members, removed, managers, ...log }:
       `nothing was changed. Only if the others are lost for ever: the same with --yes makes raft id ${id} the only voter, in term ${term}`,
     )
   }
-  return lines.join('\n')
+  return lines
 }
 
 function dumpText({

@@ -34,6 +34,6 @@ export async function removeEach(
     for (const failure of failures.slice(1)) session.output.say(`✖ ${messageOf(failure)}`)
     throw failures[0]
   }
-  session.output.value({ removed }, removed.join('\n'), removed.join('\n'))
+  session.output.value({ removed }, removed, removed)
   return exitCodes.done
 }

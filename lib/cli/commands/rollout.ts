@@ -49,7 +49,7 @@ async function resume(session: Session, ref: string, options: WaitOptions): Prom
 function printStatus({ output, world }: Session, service: Service): ExitCode {
   const { id, name, specVersion, running, desired, rollout, stale } = service
   const value = { service: id, name, specVersion, running, desired, phase: 'none', ...rollout, ...(stale && { stale }) }
-  output.value(value, statusLines(service, world.clock.wallMs()).map(printable).join('\n'), value.phase)
+  output.value(value, statusLines(service, world.clock.wallMs()).map(printable), value.phase)
   return exitCodes.done
 }
 

@@ -75,7 +75,7 @@ function say(session: Session, authority: CertificateAuthority, nodes: readonly 
     const count = waitingFor.length === 1 ? '1 node has' : `${waitingFor.length} nodes have`
     lines.push(`rotating: ${count} not renewed yet: ${waitingFor.map((id) => names.get(id) ?? id).join(' ')}`)
   }
-  session.output.value(authority, [...lines, ...more].join('\n'), first?.digest ?? '')
+  session.output.value(authority, [...lines, ...more], first?.digest ?? '')
   return exitCodes.done
 }
 

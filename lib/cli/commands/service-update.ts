@@ -151,7 +151,7 @@ async function printPlan(session: Session, ref: string, { force }: UpdateFlags, 
   const { spec, version } = await services.get(ref, session.call)
   const plan = { ...(await services.plan(change(spec), session.call)), version }
   const last = `nothing was changed; to update only from this state, replace --plan with --if-version ${version}`
-  session.output.value(planValue(plan), [...planLines(plan), last].join('\n'), String(version))
+  session.output.value(planValue(plan), [...planLines(plan), last], String(version))
   return exitCodes.done
 }
 

@@ -39,8 +39,8 @@ export async function waitFor(
       ...(service.ports?.length && { addresses: addresses[index] }),
     }
   })
-  const ids = services.map(({ id }) => id).join('\n')
+  const ids = services.map(({ id }) => id)
   const value = values.length === 1 ? (values[0] as object) : { items: values }
-  session.output.value(value, texts.join('\n'), ids)
+  session.output.value(value, texts, ids)
   return exitCodes.done
 }

@@ -13,7 +13,9 @@ export async function confirm(
 ): Promise<boolean> {
   const { name } = prepared.stack
   const lines = changeLines(prepared)
-  output.say(lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines].join('\n  '))
+  output.say(
+    lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines.map((line) => `  ${line}`)],
+  )
   if (yes || lines.length === 0) return true
   if (!world.isTyped) {
     const words = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'

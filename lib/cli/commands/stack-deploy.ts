@@ -65,11 +65,7 @@ export async function deploy(session: Session, name: string | undefined, flags: 
   for (const kind of kinds) done[`${kind}sRemoved`].push(...(await removeOutdated(session, kind, prepared[`${kind}s`], services)))
   for (const service of services) lines.push(...addressLines(service.name, await addressesOf(session, service)))
   const { name: stack, notHonoured, warnings } = prepared.stack
-  session.output.value(
-    { stack, ...done, notHonoured, warnings, converged: !flags.detach },
-    [...doneLines(done), ...lines].join('\n'),
-    stack,
-  )
+  session.output.value({ stack, ...done, notHonoured, warnings, converged: !flags.detach }, [...doneLines(done), ...lines], stack)
   return exitCodes.done
 }
 
@@ -82,7 +78,7 @@ async function sayLocalPaths(session: Session, specs: readonly ServiceSpec[]): P
   })
   if (lines.length === 0) return
   const { items } = await (await session.cluster()).nodes.list(session.call)
-  if (items.length > 1) session.output.say(lines.join('\n'))
+  if (items.length > 1) session.output.say(lines)
 }
 
 /** Returns all services of the files, changed or not. */

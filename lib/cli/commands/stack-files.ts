@@ -39,7 +39,14 @@ export async function printConfig(session: Session, name: string | undefined, fl
   const { outlineStack } = await import('../../compose/load.js')
   const { text, ...stack } = await outlineStack(filesOf(session, flags), await loadOptions(session, name, flags))
   sayNotes(session, stack)
-  session.output.value(stack, text.replace(/\n$/, ''), stack.services.map((spec) => spec.name).join('\n'))
+  const { output } = session
+  if (output.options.format === 'table' && !output.options.quiet) output.bytes(Buffer.from(text))
+  else
+    output.value(
+      stack,
+      [],
+      stack.services.map((spec) => spec.name),
+    )
   return exitCodes.done
 }
 

@@ -29,7 +29,10 @@ export async function sayUnreachableNames(session: Session, services: readonly S
   for (const { node, why } of limited) {
     const lines = unreachableFrom(node, placed)
     if (lines.length > 0)
-      session.output.say([`containers on ${node} find each other by name only on that node: ${why}`, ...lines].join('\n  '))
+      session.output.say([
+        `containers on ${node} find each other by name only on that node: ${why}`,
+        ...lines.map((line) => `  ${line}`),
+      ])
   }
 }
 

@@ -28,7 +28,7 @@ export async function planStack(session: Session, name: string | undefined, flag
   ]
   const removed = services.remove.map((service) => service.name)
   const value = { stack: stack.name, version, definitions, services: plans.map(planValue), built, unchanged, removed }
-  session.output.value(value, lines.join('\n'), String(version))
+  session.output.value(value, lines, String(version))
   return exitCodes.done
 }
 

@@ -155,7 +155,7 @@ async function remove(
     networksRemoved,
     ...(secrets.length > 0 && { secretsRemoved: removed.secrets }),
   }
-  session.output.value(value, lines.join('\n'), names().join('\n'))
+  session.output.value(value, lines, names())
   return exitCodes.done
 }
 

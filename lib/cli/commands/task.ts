@@ -89,7 +89,7 @@ async function why(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-function whyText({ task, text, placement, history }: Why, nowMs: number): string {
+function whyText({ task, text, placement, history }: Why, nowMs: number): readonly string[] {
   const reasons = placement?.reasons.map(({ reason }) => reason) ?? []
   // Strip the reasons from the manager's summary, because they are printed on separate lines below.
   const summary = `: ${reasons.join('; ')}`
@@ -107,7 +107,7 @@ function whyText({ task, text, placement, history }: Why, nowMs: number): string
   for (const before of history) {
     lines.push(`  ${before.id}  ${signOf(before)} ${before.observed} on ${before.nodeName ?? '-'}  ${printable(before.why)}`)
   }
-  return lines.join('\n')
+  return lines
 }
 
 async function inspect(session: Session, ref: string): Promise<ExitCode> {

@@ -2,7 +2,8 @@ import { type Command, Option } from 'commander'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { debugLogger } from '../../peer/logger.js'
+import { visible } from '../../base/visible.js'
+import { debugLogger, logLine } from '../../peer/logger.js'
 import type { PeerOptions } from '../../peer/options.js'
 import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags.js'
@@ -114,7 +115,8 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
  */
 async function keepJournal(world: CliWorld, peer: PeerHandle, signal: AbortSignal): Promise<void> {
   const say = (line: string | undefined): void => {
-    if (line !== undefined && !signal.aborted) world.stderr.write(`${new Date(world.clock.wallMs()).toISOString()} ${line}\n`)
+    if (line !== undefined && !signal.aborted)
+      world.stderr.write(`${new Date(world.clock.wallMs()).toISOString()} ${visible(line)}\n`)
   }
   peer.on('leader', ({ leader, term }) => say(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
   try {
@@ -164,14 +166,16 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
   }
 }
 
-/** Also prints warnings to stderr, so that the operator sees what a peer is waiting for. */
+/** Also prints warnings and errors to stderr, each with its cause, so that the operator sees what a peer is waiting for. */
 function warningsTo(world: CliWorld): Logger {
   const debug = debugLogger()
-  const warn: Logger['warn'] = (o, msg) => {
-    debug.warn(o, msg)
-    world.stderr.write(`warning: ${msg}\n`)
-  }
-  return { ...debug, warn }
+  const to =
+    (level: 'warn' | 'error', word: string): Logger['warn'] =>
+    (o, msg) => {
+      debug[level](o, msg)
+      world.stderr.write(`${word}: ${logLine(o, msg)}\n`)
+    }
+  return { ...debug, warn: to('warn', 'warning'), error: to('error', 'error') }
 }
 
 /**
@@ -211,15 +215,16 @@ async function sayReady(
     `✔ ${name} (${id}) is a ${role} of cluster ${cluster} ${address === '' ? 'that only dials out' : `at ${address}`}, pid ${world.pid}`,
   ]
   if (invite !== undefined) {
-    lines.push(`  another manager:  skein up --dir DIR --join ${invite.manager}`)
+    // The worker comes first. A second manager that joins by mistake makes the cluster depend on both.
     lines.push(`  a worker:         skein up --dir DIR --join ${invite.worker}`)
+    lines.push(`  another manager:  skein up --dir DIR --join ${invite.manager}`)
   } else if (isManager && !isOpen) {
     lines.push(`  join string:      ${later}${leavesKey ? '   (or worker; or start it with --invite)' : ''}`)
   }
   if (peer.monitoring)
     lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
   lines.push(`  ask it:           skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
-  world.stdout.write(`${lines.join('\n')}\n`)
+  world.stdout.write(`${lines.map(visible).join('\n')}\n`)
 }
 
 async function joinStrings(
@@ -231,7 +236,7 @@ async function joinStrings(
     return { manager: await peer.invite('manager'), worker: await peer.invite('worker') }
   } catch (error) {
     // This manager restarted before the others. It keeps running, and the join strings can be requested later.
-    world.stderr.write(`no join strings yet: ${messageOf(error)}; later: ${later}\n`)
+    world.stderr.write(`no join strings yet: ${visible(messageOf(error))}; later: ${later}\n`)
     return undefined
   }
 }
