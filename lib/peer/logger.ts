@@ -69,10 +69,10 @@ function toStderr(text: string): void {
   stderr.write(text, () => setImmediate(done))
 }
 
-/** One line with everything that the message does not already contain: the fields in brackets, and then the cause. */
+/** One line: the message, the fields that it lacks in brackets, and then the cause. Numbers are left to the message. */
 export function logLine(o: object, msg: string): string {
   const fields = Object.entries(o).flatMap(([name, value]: [string, unknown]) => {
-    const texts = [value].flat().flatMap((each) => (each === undefined ? [] : textOf(each)))
+    const texts = [value].flat().flatMap((each) => (each === undefined || typeof each === 'number' ? [] : textOf(each)))
     return texts.every((text) => msg.includes(text)) ? [] : [{ name, text: texts.join(', ') }]
   })
   const isCause = ({ name }: { readonly name: string }): boolean => name === 'error' || name === 'why'

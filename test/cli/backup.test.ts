@@ -26,7 +26,7 @@ t.test('backup writes what the cluster gives, and restore makes a directory from
     fromStdin.out(),
     /from the backup of cluster oldcluster01 made at 1970-01-01T.*\n.*keys 1,.*\n.*m1, .*skein up --dir .*new\n$/,
   )
-  t.match(await readdir(join(cwd, 'new')), ['db', 'identity.json', 'keys.json', 'raft'])
+  t.match(await readdir(join(cwd, 'new')), ['.gitignore', 'db', 'identity.json', 'keys.json', 'raft'])
 
   const again = fakeWorld({ cwd, env })
   t.equal(await run(again, 'restore a.backup --dir new'), 1)

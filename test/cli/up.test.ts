@@ -103,8 +103,8 @@ t.test(
     t.equal(
       world.out(),
       `✔ m1 (id-m1) is a manager of cluster cluster1 at 127.0.0.1:4001, pid 4711
-  another manager:  skein up --dir DIR --join skein://manager@127.0.0.1:4001
   a worker:         skein up --dir DIR --join skein://worker@127.0.0.1:4001
+  another manager:  skein up --dir DIR --join skein://manager@127.0.0.1:4001
   ask it:           skein status --dir /srv/.skein
 `,
     )
