@@ -55,6 +55,8 @@ export interface ControlVerbs extends StateVerbs, LeaseVerbs, MachineVerbs, Imag
   ]
   'nodes.label': [{ readonly ref: string; readonly labels: Readonly<Record<string, string | null>> }, Node]
   'nodes.role': [{ readonly ref: string; readonly role: NodeRole }, Node]
+  /** Like `nodes.remove` with `force`, for a node that removes itself. */
+  'nodes.leave': [{ readonly ref: string }, null]
   'nodes.remove': [{ readonly ref: string; readonly force: boolean }, null]
   'services.create': [{ readonly spec: ServiceSpec }, Service]
   'services.get': [{ readonly ref: string }, Service]
@@ -263,6 +265,7 @@ const verbSchemas = {
   }),
   'nodes.label': v.strictObject({ ref, labels: labelChanges }),
   'nodes.role': v.strictObject({ ref, role: v.picklist(['manager', 'worker']) }),
+  'nodes.leave': byRef,
   'nodes.remove': v.strictObject({ ref, force: v.boolean() }),
   'services.create': v.strictObject({ spec }),
   'services.get': byRef,

@@ -9,7 +9,7 @@
  *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
  * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
  */
-import { diedNodeMessage, lateDeath, type Node, type NodeState } from '../model/node.js'
+import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../model/node.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
 
@@ -89,7 +89,7 @@ const messages = {
   sessionless: 'alive, but without a session',
   dead: diedNodeMessage,
   failed: 'given up by other members',
-  left: 'left the cluster',
+  left: leftNodeMessage,
   held: 'silent together with many others: nothing is moved until it is clear who is cut off',
 } as const
 

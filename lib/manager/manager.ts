@@ -34,11 +34,12 @@ import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { LeaseKeeper } from './leases/lease-keeper.js'
-import { type DepartureWorld, handOver, leaveForGood } from './members/departure.js'
+import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
 import { RoleKeeper } from './members/role-keeper.js'
 import { VoterKeeper } from './members/voter-keeper.js'
+import { voterFloor } from './members/votes.js'
 import type { Founding, ManagerOptions } from './options.js'
 import { FirstElection } from './replica/first-election.js'
 import { Mesh } from './replica/mesh.js'
@@ -79,6 +80,7 @@ export class Manager {
   #leaderlessSinceMs: number | undefined
   readonly #leaderListeners: ((leader: string | undefined, term: number) => void)[] = []
   #isStopped = false
+  #hasFailed = false
   /** Nodes whose last link was refused or reset, which suggests a dead process. Passed to the dispatcher of each new term. */
   readonly #dead = new Set<string>()
   readonly #failed: Deferred<unknown> = deferred<unknown>()
@@ -156,6 +158,7 @@ export class Manager {
     for (const part of [this.raft.ended, this.store.ended]) {
       void part.then((error) => {
         if (error === undefined) return
+        this.#hasFailed = true
         this.#firstElection.stop()
         void this.#endLeadership() // the other managers will elect a new leader
         this.#failed.resolve(error)
@@ -172,7 +175,7 @@ export class Manager {
 
   /**
    * Stops the duties, transfers leadership if possible, then closes Raft and the store.
-   * @param next `never` if this manager has no data directory. It cannot return, so it also leaves the Raft configuration.
+   * @param next `never` if this manager will not return, so that it also leaves the cluster.
    */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
@@ -180,12 +183,16 @@ export class Manager {
     await this.#endLeadership()
     const world = this.#departureWorld()
     if (next === 'never') await leaveForGood(world)
-    else await handOver(world)
+    else await giveUpVote(world, this.#hasFailed ? undefined : this.#floor())
     this.#stopLearning()
     this.#mesh.stop()
     this.#isStopped = true
     await this.raft.stop()
     await this.store.close()
+  }
+
+  #floor(): number | undefined {
+    return voterFloor(this.#o.expect ?? this.store.view().cluster?.expect, this.#o.votersWanted)
   }
 
   /** Transfers leadership if possible, and continues as a follower. Never rejects. */
@@ -408,8 +415,11 @@ export class Manager {
   /** Writes the first records of a new cluster, once. */
   async #found(): Promise<void> {
     if (this.#founding === undefined || this.store.view().cluster !== undefined) return
-    const { cluster } = this.#o
-    await this.store.submit(foundingOps(cluster, this.#founding), { by: 'leader', requestId: `found-${cluster}` })
+    const { cluster, clock, expect } = this.#o
+    await this.store.submit(foundingOps(cluster, this.#founding, { wallMs: clock.wallMs(), expect }), {
+      by: 'leader',
+      requestId: `found-${cluster}`,
+    })
     this.#founding = undefined
   }
 
@@ -450,24 +460,28 @@ export class Manager {
       store: this.store,
       raft: this.raft,
       votes: votersWanted === undefined ? 'all' : 'chosen',
+      voters: new VoterKeeper({
+        clock,
+        store: this.store,
+        raft: this.raft,
+        votersWanted,
+        electionMs: tickMs * electionTicks,
+        floor: () => this.#floor(),
+      }),
       log: (words, detail) => logger.debug(detail, words),
     })
-    const electionMs = tickMs * electionTicks
-    const voters =
-      votersWanted === undefined ? [] : [new VoterKeeper({ clock, raft: this.raft, voters: votersWanted, electionMs })]
     return [
       { name: 'dispatcher', start: () => this.#startDispatcher(dispatcher), stop: () => dispatcher.stop() },
       { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
       roles,
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
-      new LevelKeeper({ store: this.store, clock, logger }),
+      new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
       new ImageKeeper(this.store, clock, this.#engines),
       ...this.#newCertificateDuties(),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
-      ...voters,
       this.#leaseKeeper,
       { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]

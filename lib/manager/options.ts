@@ -55,6 +55,8 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly electionTicks: number
   /** The desired number of voters while this manager leads. Undefined means that all managers vote. */
   readonly votersWanted: number | undefined
+  /** The option `expect`. While this manager leads, it overrides the number in the cluster's record. */
+  readonly expect?: number | undefined
   readonly logger: Logger
   /** Liveness according to SWIM. If undefined, only sessions and links are used. */
   readonly membership: Membership | undefined

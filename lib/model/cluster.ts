@@ -19,6 +19,8 @@ export interface Cluster {
   readonly formerNodes: readonly FormerNode[]
   /** See `model/level`. Absent: 1. */
   readonly level?: number | undefined
+  /** The option `expect` of the founders, for managers that were started without it. */
+  readonly expect?: number
 }
 
 export interface FormerNode {

@@ -42,7 +42,14 @@ export type Op =
   /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
   | { readonly op: 'cluster.access'; readonly access: Access; readonly ifVersion: number }
   /** Records that all managers support this level. A level below the cluster's changes nothing. */
-  | { readonly op: 'cluster.level'; readonly level: number }
+  | {
+      readonly op: 'cluster.level'
+      readonly level: number
+      /** From level 5 on. See `Cluster.expect`. */
+      readonly expect?: number
+      /** From level 5 on. Fences begin above those of any cluster that ended before this wall time. */
+      readonly fencesFromMs?: number
+    }
   /** Recovers from a permanent loss of quorum: removes every manager except `keep`, as `node.remove` does. */
   | { readonly op: 'cluster.recover'; readonly keep: string }
   | {

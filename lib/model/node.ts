@@ -23,6 +23,8 @@ export type NodeState = (typeof nodeStates)[number]
 export const stoppedNodeMessage = 'stopped'
 /** Like `stoppedNodeMessage`, for a peer that left its containers running. */
 export const keptNodeMessage = 'stopped; its containers keep running'
+/** The message of a node whose orderly stop the leader learned of by gossip. */
+export const leftNodeMessage = 'left the cluster'
 /** The message of a node whose machine answers and whose peer is gone. */
 export const diedNodeMessage = 'its process died'
 /** A new leader reports a death only after the grace period, which by default is this long. */

@@ -72,7 +72,7 @@ export class ManagerPart {
     const { options, dir, storage, pool, own, gossip, membership, clock, self, localLogs } = world
     const { node, cluster, raftId, managers } = self()
     const { dataKey, certificate } = own
-    const { tickMs, electionTicks, votersWanted, logger } = options
+    const { tickMs, electionTicks, votersWanted, expect, logger } = options
     if (dataKey === undefined) {
       const words = `${options.dir}: keys.json holds no data key, and without it this manager's log and tables do not open; put back the keys.json that belongs to them, or remove the directory and join again as a new node`
       throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: keyFile })
@@ -97,6 +97,7 @@ export class ManagerPart {
       tickMs,
       electionTicks,
       votersWanted,
+      expect,
       logger,
       membership,
       rows: gossip.tasks,

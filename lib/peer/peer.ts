@@ -6,7 +6,7 @@ import { PutGatherer } from '../api/put-gatherer.js'
 import type { ManagerAddress } from '../api/session.js'
 import type { Call, Cluster, Endpoints, Status } from '../api/types.js'
 import { type Deferred, deferred } from '../base/deferred.js'
-import { messageOf } from '../base/errors.js'
+import { messageOf, SkeinError } from '../base/errors.js'
 import { Coordinator } from '../coordination/index.js'
 import { replicationOver } from '../machines/index.js'
 import type { NodeRole } from '../model/node.js'
@@ -28,7 +28,8 @@ import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
-import { checkStop, type StopOptions } from './stopping/stop-options.js'
+import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
+import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
@@ -97,6 +98,9 @@ class RunningPeer implements Peer {
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
   #hasEnded = false
+  #left: Promise<void> | undefined
+  /** Set by `leave`. `obstacle` is undefined once the node's record is removed. */
+  #leaving: { obstacle: unknown } | undefined
   #undraining: Undraining | undefined
 
   constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
@@ -114,7 +118,7 @@ class RunningPeer implements Peer {
       self: () => this.#state.known(),
       mayLead: () => this.#state.usableManager !== undefined,
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
-      isRefused: () => isRefusedByManagers(this.id, this.#state.managerAddresses(), network.triage ?? tcpTriage(clock)),
+      isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
     })
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
     this.#replication = replicationOver({ caller: this.#caller, clock, own: this.#state.machines })
@@ -158,7 +162,7 @@ class RunningPeer implements Peer {
       {
         name: 'manager',
         start: () => startRoles(state, this.#coordinator, this.#events),
-        stop: () => state.roles?.stop(this.#next),
+        stop: () => this.#stopRole(),
       },
       { name: 'leave notice', stop: () => this.#announceLeave() },
       { name: 'role', start: () => settleRole(state) },
@@ -416,6 +420,41 @@ class RunningPeer implements Peer {
     return this.#stopped
   }
 
+  leave(options: LeaveOptions = {}): Promise<void> {
+    this.#left ??= this.#leave(options).finally(() => {
+      // After a refusal the peer still runs, and the app may try again.
+      if (this.#leaving === undefined) this.#left = undefined
+    })
+    return this.#left
+  }
+
+  async #leave(options: LeaveOptions): Promise<void> {
+    checkLeaveOptions(options)
+    if (this.#stopped === undefined) await checkLeave(this)
+    if (this.#stopped !== undefined) {
+      const words = `leave: this peer has stopped; remove it with skein node rm ${this.name}`
+      throw new SkeinError('ERR_SKEIN_STOPPED', words, { what: 'peer' })
+    }
+    const leaving: { obstacle: unknown } = { obstacle: 'the stop failed' }
+    this.#leaving = leaving
+    await this.stop({ drain: options.drain ?? false, timeoutMs: options.timeoutMs ?? 30_000, tasks: 'stop' })
+    if (leaving.obstacle !== undefined) throw notRemoved(this.name, leaving.obstacle)
+  }
+
+  async #stopRole(): Promise<void> {
+    const { roles, clock } = this.#state
+    await roles?.stop(this.#next)
+    if (this.#leaving === undefined) return
+    const [pool, managers] = [this.#state.thePool(), this.#state.managerAddresses()]
+    this.#leaving.obstacle = await removeOwnNode({ node: this.id, clock, random: systemRandom, pool, managers })
+  }
+
+  /** Managers without a vote may be gone for good. A worker does not know who votes. */
+  #voterAddresses(): readonly ManagerAddress[] {
+    const voters = this.#state.usableManager?.voters()
+    return this.#state.managerAddresses().filter(({ node }) => voters?.includes(node) ?? true)
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
@@ -484,6 +523,7 @@ class RunningPeer implements Peer {
 
   /** Whether this node can return. A peer without a directory loses its identity when it stops. */
   get #next(): 'comes back' | 'never' {
+    if (this.#leaving !== undefined) return 'never'
     return this.#state.dir === undefined && this.failure === undefined && this.#state.usableSinceMs !== undefined
       ? 'never'
       : 'comes back'

@@ -6,7 +6,7 @@ import type { NodeRole } from '../model/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { Triage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
-import type { StopOptions } from './stopping/stop-options.js'
+import type { LeaveOptions, StopOptions } from './stopping/stop-options.js'
 
 export interface PeerEvents {
   /**
@@ -63,6 +63,12 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /** Stops the local tasks, hands over leadership and closes everything. Idempotent. */
   stop(o?: StopOptions): Promise<void>
+  /**
+   * Stops this peer and removes its node from the cluster for good. A later start on its directory fails with ERR_SKEIN_REMOVED.
+   * @throws ERR_SKEIN_NO_QUORUM or ERR_SKEIN_PRECONDITION (the cluster needs this manager), and the peer keeps running;
+   * ERR_SKEIN_PRECONDITION with `what: 'not removed'` if it stopped but no leader confirmed the removal; ERR_SKEIN_STOPPED
+   */
+  leave(o?: LeaveOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */
   status(): Status
   /** For a readiness route: true while this peer is in contact with a leader and is not stopping. Makes no network call. */

@@ -118,6 +118,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.nodes.label': operators,
   'control.nodes.role': operators,
   'control.nodes.remove': operators,
+  'control.nodes.leave': ownNode,
   'control.invite': operators,
   'control.backup': operators,
   'control.tokens.rotate': operators,

@@ -4,6 +4,7 @@ import { checkClusterSettings } from '../model/cluster.js'
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import type { Draft } from './draft.js'
+import { raisedFenceBase } from './fences.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -40,10 +41,17 @@ export function setClusterSettings(draft: Draft, { settings }: OpOf<'cluster.set
 }
 
 /** Keeps the record's version, so that raising the level never causes a version conflict. */
-export function raiseLevel(draft: Draft, { level }: OpOf<'cluster.level'>): void {
-  const { cluster } = draft.tables
+export function raiseLevel(draft: Draft, { level, expect, fencesFromMs }: OpOf<'cluster.level'>): void {
+  const { cluster, counters } = draft.tables
   if (cluster === undefined || level <= levelOf(cluster)) return
-  draft.write({ kind: 'cluster', key: '', record: { ...cluster, level } })
+  draft.write({ kind: 'cluster', key: '', record: { ...cluster, level, ...(expect !== undefined && { expect }) } })
+  // From level 3 on there may be leases, which a new base would end.
+  if (fencesFromMs === undefined || levelOf(cluster) >= 3) return
+  draft.write({
+    kind: 'counters',
+    key: '',
+    record: { ...counters, fenceBase: raisedFenceBase(counters.fenceBase, fencesFromMs) },
+  })
 }
 
 export function setAccess(draft: Draft, { access, ifVersion }: OpOf<'cluster.access'>): void {

@@ -113,7 +113,7 @@ const opReader = tagged('op', {
   'cluster.found': object({ id: string, access, settings }),
   'cluster.settings': object({ settings }),
   'cluster.access': object({ access, ifVersion: natural }),
-  'cluster.level': object({ level: natural }),
+  'cluster.level': object({ level: natural, expect: optional(natural), fencesFromMs: optional(number) }),
   'cluster.recover': object({ keep: string }),
   'node.create': object({
     id: string,

@@ -10,7 +10,7 @@ export function fenceOf({ tables, version }: Draft): number {
   return (tables.counters.fenceBase ?? 0) + version
 }
 
-/** The base after a recovery or a restore. The time orders those that start from the same old copy. */
+/** The base after a recovery, a restore, or a founding without directories. The time orders those that start from the same old copy. */
 export function raisedFenceBase(base: number | undefined, wallMs: number): number {
   return Math.max((base ?? 0) + leastJump, Math.ceil(wallMs) * fencesPerMs)
 }

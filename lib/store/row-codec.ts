@@ -73,7 +73,7 @@ const accessForm = fields<Access>({
   ),
 })
 
-const clusterForm = fields<Cluster>({
+const clusterForm = openFields<Cluster>({
   id: text,
   createdAtMs: count,
   access: accessForm,

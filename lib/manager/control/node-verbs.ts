@@ -30,6 +30,20 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
   const { clock, store, facts, submit, once } = world
   const view = () => store.view()
   const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), facts)
+  const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, head) =>
+    await once(head, async () => {
+      const record = resolveNode(view(), ref)
+      // Check first what `force` cannot override.
+      world.checkRemovable(record)
+      if (record.state !== 'down' && !force) {
+        const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
+      }
+      const endMs = clock.now() + head.deadlineMs
+      // Use less than the caller's deadline, so that the caller receives the outcome.
+      await retire(world, record, { ...head, deadlineMs: Math.ceil(head.deadlineMs * 0.9) })
+      await submit([{ op: 'node.remove', id: record.id }], { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+    })
   return {
     'nodes.list': async () => {
       const nodes = [...view().nodes()].sort(byName)
@@ -60,20 +74,8 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
       await submit([{ op: 'node.desire', id: record.id, role }], head)
       return shown(record.id)
     },
-    'nodes.remove': async ({ ref, force }, head) =>
-      await once(head, async () => {
-        const record = resolveNode(view(), ref)
-        // Check first what `force` cannot override.
-        world.checkRemovable(record)
-        if (record.state !== 'down' && !force) {
-          const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
-        }
-        const endMs = clock.now() + head.deadlineMs
-        // Use less than the caller's deadline, so that the caller receives the outcome.
-        await retire(world, record, { ...head, deadlineMs: Math.ceil(head.deadlineMs * 0.9) })
-        await submit([{ op: 'node.remove', id: record.id }], { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
-      }),
+    'nodes.remove': remove,
+    'nodes.leave': ({ ref }, head) => remove({ ref, force: true }, head),
   }
 }
 

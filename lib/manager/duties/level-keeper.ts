@@ -1,14 +1,16 @@
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
-import { findLevel } from '../../model/level.js'
+import { findLevel, levelOf } from '../../model/level.js'
 import type { Store } from '../../store/store.js'
 import type { Duty } from './leadership.js'
+import { levelOp } from './level-op.js'
 
 export interface LevelKeeperWorld {
   readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
   readonly clock: Clock
   readonly logger: Logger
+  readonly expect?: number | undefined
 }
 
 /** The delay before retrying a level change that failed to commit. */
@@ -52,9 +54,15 @@ export class LevelKeeper implements Duty {
 
   /** Never rejects. */
   async #raise(level: number): Promise<void> {
-    const { store, clock, logger } = this.#world
+    const { store, clock, logger, expect } = this.#world
+    const { cluster } = store.view()
+    const managers = [...store.view().nodes()].filter(({ role }) => role === 'manager')
+    const founders = managers.filter(({ createdAtMs }) => createdAtMs === cluster?.createdAtMs)
+    const isEphemeral = (founders.length > 0 ? founders : managers).some((each) => each.isEphemeral === true)
     try {
-      await store.submit([{ op: 'cluster.level', level }], { by: 'leader' })
+      await store.submit([levelOp(level, { from: levelOf(cluster), wallMs: clock.wallMs(), expect, isEphemeral })], {
+        by: 'leader',
+      })
       logger.info(
         { level },
         'all managers understand the next level: new commands may be used, and older releases may not manage',

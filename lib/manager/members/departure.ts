@@ -1,4 +1,4 @@
-/** A manager's graceful shutdown: transferring leadership and, if it cannot return, leaving Raft. */
+/** A manager's graceful shutdown: transferring leadership and giving up its vote or, if it cannot return, leaving Raft. */
 import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
@@ -7,11 +7,12 @@ import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { Membership } from '../../dispatcher/index.js'
+import { softwareOf } from '../../model/level.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
 import type { Store } from '../../store/store.js'
 import type { RaftLinks } from '../replica/raft-links.js'
-import type { WantedMember } from './roles.js'
+import { isCaughtUp, type WantedMember } from './roles.js'
 import { planSuccession, type SuccessionView, successorOf } from './succession.js'
 
 export interface DepartureWorld {
@@ -51,9 +52,54 @@ export async function handOver(world: DepartureWorld): Promise<void> {
 }
 
 /**
- * Removes this manager from Raft and from the cluster's records. Without a data directory it cannot return, and would count as a
- * dead voter for ever. Does nothing on the last manager. Never rejects.
+ * Hands leadership over, then stays until the leader has taken this manager's vote. The change needs a majority of the present
+ * voters, so managers that stop together must not leave before it. Never rejects.
+ * @param floor See `voterFloor`.
  */
+export async function giveUpVote(world: DepartureWorld, floor: number | undefined): Promise<void> {
+  const { clock } = world
+  const endMs = clock.now() + leaveWithinMs
+  for (;;) {
+    // Another stopping leader may hand over to this manager.
+    await handOver(world)
+    if (floor === undefined || clock.now() >= endMs || !mayLoseVote(world, floor)) return
+    await promoteSpare(world, endMs)
+    await pause(clock, lookAgainMs)
+  }
+}
+
+/** If this manager leads and all other voters are stopping too, gives a vote to a manager that stays. Never rejects. */
+async function promoteSpare(world: DepartureWorld, endMs: number): Promise<void> {
+  const view = viewOf(world)
+  if (view === undefined || successorOf(view) !== undefined) return
+  const spare = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
+  if (spare === undefined) return
+  try {
+    await world.raft.changeConf({ changes: [{ type: 'v', nodeId: spare.raftId }] }, { deadlineMs: endMs - world.clock.now() })
+  } catch (error) {
+    world.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
+  }
+}
+
+/** Leaders of earlier releases take no votes. */
+const votesLevel = 5
+
+function mayLoseVote(world: DepartureWorld, floor: number): boolean {
+  const { raft, links, pool, store } = world
+  const { id: self, conf } = raft.status()
+  const staying = stayingManagers(world).map(({ raftId }) => raftId)
+  const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
+  const leader = store.view().node(world.leaderNode() ?? '')
+  return (
+    conf.voters.includes(self) &&
+    new Set([...conf.voters, ...staying]).size > floor &&
+    staying.length > 0 &&
+    linked.length * 2 > conf.voters.length &&
+    ((leader && softwareOf(leader)?.level) ?? votesLevel) >= votesLevel
+  )
+}
+
+/** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */
 export async function leaveForGood(world: DepartureWorld): Promise<void> {
   const { clock, logger, node, random, pool } = world
   const endMs = clock.now() + leaveWithinMs

@@ -3,7 +3,9 @@ import { messageOf } from '../../base/errors.js'
 import type { RaftRunner, WaitOptions } from '../../raft/runner/index.js'
 import type { Store } from '../../store/store.js'
 import type { Duty } from '../duties/leadership.js'
-import { planRoles, type RolesStep, type RolesView } from './roles.js'
+import { planRoles, type RolesView } from './roles.js'
+import type { ManagerRecord, VoterKeeper } from './voter-keeper.js'
+import type { VotesStep } from './votes.js'
 
 export interface RoleKeeperWorld {
   readonly clock: Clock
@@ -11,6 +13,7 @@ export interface RoleKeeperWorld {
   readonly raft: Pick<RaftRunner, 'status' | 'changeConf' | 'transferLeadership'>
   /** As in `RolesView`. */
   readonly votes: RolesView['votes']
+  readonly voters?: Pick<VoterKeeper, 'look'>
   log(words: string, detail: object): void
 }
 
@@ -27,6 +30,8 @@ export class RoleKeeper implements Duty {
   #cancelTimer: (() => void) | undefined
   #work: Promise<void> | undefined
   #again = false
+  /** Cached between changes of nodes, because a cluster may have thousands of workers. */
+  #managers: readonly ManagerRecord[] | undefined
   readonly #stopping = new AbortController()
 
   constructor(world: RoleKeeperWorld) {
@@ -35,7 +40,9 @@ export class RoleKeeper implements Duty {
 
   start(): void {
     this.#unsubscribe = this.#world.store.onChange((changes) => {
-      if (changes.some(({ kind }) => kind === 'node')) this.#wake()
+      if (changes.length > 0 && !changes.some(({ kind }) => kind === 'node')) return
+      this.#managers = undefined
+      this.#wake()
     })
     this.#wake()
   }
@@ -60,18 +67,21 @@ export class RoleKeeper implements Duty {
     })
   }
 
-  /** Returns the delay until the next step, or undefined if the configuration matches the records. Never rejects. */
+  /** Returns the delay until the next step, or undefined if only a change of the records calls for one. Never rejects. */
   async #step(): Promise<number | undefined> {
-    const { raft, store, votes, log } = this.#world
+    const { raft, store, votes, voters, log } = this.#world
     const { id: self, conf, commitIndex, progress, quorum } = raft.status()
-    const managers = [...store.view().nodes()].flatMap(({ id, role, raftId, becoming }) =>
-      role === 'manager' && raftId !== undefined ? [{ node: id, raftId, becoming }] : [],
+    this.#managers ??= [...store.view().nodes()].filter(
+      (node): node is ManagerRecord => node.role === 'manager' && node.raftId !== undefined,
     )
+    const managers = this.#managers.map(({ id, raftId, becoming }) => ({ node: id, raftId, becoming }))
     const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
     const leaving = managers.filter(({ becoming }) => becoming === 'worker')
     const answering = new Set(quorum.answering)
-    const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, progress, answering })
-    if (step === undefined) return leaving.length === 0 && equal(wanted, conf, votes) ? undefined : lookAgainMs
+    const finding = voters?.look(this.#managers)
+    const absent = finding?.absent
+    const step = planRoles({ self, conf, commitIndex, wanted, leaving, votes, absent, progress, answering }) ?? finding?.step
+    if (step === undefined) return leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : lookAgainMs
     try {
       await this.#carryOut(step)
       return 0
@@ -81,13 +91,15 @@ export class RoleKeeper implements Duty {
     }
   }
 
-  async #carryOut(step: RolesStep): Promise<unknown> {
+  async #carryOut(step: VotesStep): Promise<unknown> {
     const { raft, store } = this.#world
     switch (step.type) {
       case 'change':
         return await raft.changeConf({ changes: [step.change] }, untilDecided(this.#stopping.signal))
       case 'hand-over':
         return await raft.transferLeadership(step.to)
+      case 'remove':
+        return await store.submit([{ op: 'node.remove', id: step.member.node }], { by: 'leader' })
       case 'release': {
         const { node: id, raftId } = step.member
         return await store.submit([{ op: 'node.become', id, role: 'worker', raftId }], { by: 'leader' })
@@ -108,7 +120,8 @@ function equal(
   wanted: readonly { readonly raftId: number }[],
   conf: { readonly voters: readonly number[]; readonly learners: readonly number[] },
   votes: RolesView['votes'],
+  absent: RolesView['absent'],
 ): boolean {
-  if (votes === 'chosen') return conf.voters.length + conf.learners.length === wanted.length
-  return conf.learners.length === 0 && conf.voters.length === wanted.length
+  const isWaiting = votes === 'all' && conf.learners.some((id) => absent?.has(id) !== true)
+  return !isWaiting && conf.voters.length + conf.learners.length === wanted.length
 }

@@ -22,6 +22,8 @@ export interface RolesView {
   readonly leaving: readonly WantedMember[]
   /** `all`: every manager votes once it has caught up. `chosen`: `VoterKeeper` picks the voters. */
   readonly votes: 'all' | 'chosen'
+  /** Learners that must not get a vote now. */
+  readonly absent?: ReadonlySet<number> | undefined
   readonly progress: ReadonlyMap<number, MemberProgress>
   /** Voters that answer now, the leader among them. */
   readonly answering: ReadonlySet<number>
@@ -54,8 +56,8 @@ export function planRoles(view: RolesView): RolesStep | undefined {
   const mayGo = (id: number): boolean => conf.learners.includes(id) || mayRemoveVoter(conf, answering, id)
   const gone = [...conf.learners, ...conf.voters].find((id) => !wantedIds.has(id) && id !== self && mayGo(id))
   if (gone !== undefined) return { type: 'change', change: { type: 'r', nodeId: gone } }
-  const candidates = votes === 'all' ? conf.learners.filter((id) => wantedIds.has(id)) : []
-  const ready = candidates.find((id) => isCaughtUp(view, id))
+  const candidates = votes === 'all' ? conf.learners.filter((id) => wantedIds.has(id) && view.absent?.has(id) !== true) : []
+  const ready = candidates.find((id) => view.progress.get(id)?.recentActive === true && isCaughtUp(view, id))
   if (ready !== undefined) return { type: 'change', change: { type: 'v', nodeId: ready } }
   const missing = wanted.find(({ raftId }) => !members.has(raftId))
   if (missing !== undefined) return { type: 'change', change: { type: 'l', nodeId: missing.raftId } }
@@ -71,9 +73,9 @@ function planHandOver({ self, conf, answering, progress }: RolesView, staying: R
   return to === undefined ? undefined : { type: 'hand-over', to }
 }
 
-function isCaughtUp({ progress, commitIndex }: RolesView, id: number): boolean {
-  const seen = progress.get(id)
-  return seen?.recentActive === true && seen.match > 0 && seen.match + caughtUpWithin >= commitIndex
+export function isCaughtUp({ progress, commitIndex }: Pick<RolesView, 'progress' | 'commitIndex'>, id: number): boolean {
+  const match = progress.get(id)?.match ?? 0
+  return match > 0 && match + caughtUpWithin >= commitIndex
 }
 
 /** May this voter go without risking the quorum? `reachable` are voters that answer now, the leader among them. */

@@ -136,8 +136,9 @@ export async function refuseLostLog({ path, raft }: StateDir, { hasLog, name }: 
   if (isThere || hasLog !== true) return
   throw new SkeinError(
     'ERR_SKEIN_CORRUPT',
-    `${file}: this manager's log is gone, and with it what it voted for. Restore it, or remove node ${name} from the cluster ` +
-      `(skein node rm), then remove ${path} and join again as a new node`,
+    `${file}: this manager's log is gone, and with it what it voted for. Do not put an old copy back, which can lose ` +
+      `acknowledged writes. Remove node ${name} from the cluster (skein node rm), then remove ${path} and join again as a new ` +
+      'node. If no other manager has the log, use skein restore with a backup',
     { file },
   )
 }

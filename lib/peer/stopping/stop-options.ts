@@ -11,6 +11,13 @@ export interface StopOptions {
   readonly tasks?: 'stop' | 'keep'
 }
 
+export type LeaveOptions = Omit<StopOptions, 'tasks'>
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkLeaveOptions(options: LeaveOptions): void {
+  if (options.constructor === Object) refuseUnknown('leave', options, ['drain', 'timeoutMs'], sharedOptions)
+}
+
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkStop(options: StopOptions, dir: string | undefined): void {
   // As a listener, `stop` receives the name of a signal or an event, which are not options.

@@ -1,0 +1,63 @@
+/** The parts of `peer.leave()` that an ordinary stop lacks. */
+import type { ManagerAddress } from '../../api/session.js'
+import type { Cluster, Status } from '../../api/types.js'
+import type { Clock } from '../../base/clock.js'
+import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
+import type { Random } from '../../base/random.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import { askManagers } from '../client/ask-managers.js'
+
+export interface LeaveWorld {
+  readonly node: string
+  readonly clock: Clock
+  readonly random: Random
+  readonly pool: LinkPool
+  readonly managers: readonly ManagerAddress[]
+}
+
+/** Long enough for an election. A supervisor would kill a much slower shutdown. */
+const removeWithinMs = 6_000
+
+/**
+ * Refuses while the peer still runs, so that the app can try again or stop instead.
+ * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_PRECONDITION
+ */
+export async function checkLeave(peer: Pick<Cluster, 'nodes' | 'clusterStatus'> & { readonly id: string }): Promise<void> {
+  const { items, stale } = await peer.nodes.list()
+  const { voters, reachable }: Status['quorum'] = (await peer.clusterStatus()).quorum
+  if (stale) {
+    const words = `leave refused: only ${reachable} of ${voters} managers answer. Bring managers back, or call stop()`
+    throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, { voters, reachable })
+  }
+  const self = items.find(({ id }) => id === peer.id)
+  if (self?.role !== 'manager') return
+  if (!items.some(({ id, role, state }) => id !== self.id && role === 'manager' && state !== 'down')) {
+    const words = `leave refused: ${self.name} is the last running manager. Start another manager first, or call stop()`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager' })
+  }
+  if (self.raft === 'learner' || voters === 1 || (reachable - 1) * 2 > voters - 1) return
+  const words = `leave refused: without ${self.name}, ${reachable - 1} of ${voters - 1} voters would answer, which is no majority. Bring a manager back or remove a dead one first, or call stop()`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum' })
+}
+
+/** Removes a worker's record, or confirms that a manager has removed its own. Returns the reason if that failed. Never rejects. */
+export async function removeOwnNode({ node, clock, random, pool, managers }: LeaveWorld): Promise<unknown> {
+  const call = { params: { ref: node }, requestId: makeId(random), deadlineMs: removeWithinMs, forwarded: false }
+  const addresses = managers.filter((each) => each.node !== node).map(({ address }) => address)
+  try {
+    await askManagers(
+      { pool, node, addresses, what: 'leave', timeoutMs: removeWithinMs, clock, random, signal: undefined },
+      (link) => link.call('control.nodes.leave', call, { deadlineMs: removeWithinMs }),
+    )
+    return undefined
+  } catch (error) {
+    // The removal usually closes the link before the answer arrives. The next dial is then refused.
+    return isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND']) ? undefined : error
+  }
+}
+
+export function notRemoved(name: string, cause: unknown): SkeinError {
+  const words = `leave: this peer has stopped, but may still be on the list of nodes (${messageOf(cause)}); remove it with skein node rm ${name}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'not removed' }, { cause })
+}
