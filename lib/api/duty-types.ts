@@ -30,6 +30,8 @@ export interface CronOptions extends LeaseOptions {
   readonly timezone?: string
   /** `run-once` repeats a lost run, and makes up for the latest time that no peer started. Default `skip`. */
   readonly missed?: 'skip' | 'run-once'
+  /** After this time a run's signal aborts with ERR_SKEIN_TIMEOUT, and the run counts as failed. Default: no limit. */
+  readonly timeoutMs?: number
 }
 
 export interface Lock extends AsyncDisposable {
@@ -58,11 +60,15 @@ export interface DutyRun<Fence = bigint> {
   readonly node: string
   readonly nodeName: string
   readonly fence: Fence
-  /** `stopped`: handed over in order. `lost`: the lease ended first, or a scheduled run was interrupted. */
-  readonly outcome: 'running' | 'ok' | 'failed' | 'stopped' | 'lost'
+  /**
+   * `stopped`: handed over in order. `lost`: the lease ended first, or a scheduled run was interrupted.
+   * `skipped`: no run at all, but the times from `scheduledFor` to `skippedUntil`, with the reason in `error`.
+   */
+  readonly outcome: 'running' | 'ok' | 'failed' | 'stopped' | 'lost' | 'skipped'
   readonly startedAt: Date
   readonly endedAt?: Date
   readonly scheduledFor?: Date
+  readonly skippedUntil?: Date
   readonly error?: string
 }
 

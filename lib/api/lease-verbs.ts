@@ -8,6 +8,7 @@ import {
   leaseMsMax,
   leaseMsMin,
   runErrorCharsMax,
+  type Skip,
 } from '../model/lease.js'
 import type { Duty } from './duty-types.js'
 import type { List } from './types.js'
@@ -34,6 +35,9 @@ export interface LeaseVerbs {
   'runs.start': [{ readonly ticket: string; readonly forMs: number }, number | null]
   /** Returns how many runs in a row have failed, on any peer. */
   'runs.end': [{ readonly ticket: string; readonly fence: number; readonly error?: string }, number]
+  'runs.skip': [{ readonly ticket: string } & Pick<Skip, 'fromMs' | 'toMs' | 'why'>, null]
+  /** For a scheduled run that returned after its claim had ended. */
+  'runs.succeed': [{ readonly name: string; readonly ticket: string; readonly fence: number }, null]
   'duties.list': [{ readonly only?: 'lock' }, List<Duty<number>>]
 }
 
@@ -46,6 +50,8 @@ export interface Grant {
   readonly sinceMs?: number
   /** For a schedule: the time of a lost run that is to be repeated. */
   readonly repeatMs?: number
+  /** For a schedule: the latest time that was started or skipped. Leaders before release 0.5.0 omit it. */
+  readonly settledMs?: number
 }
 
 export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
@@ -88,5 +94,12 @@ export const leaseSchemas = {
   'claims.drop': v.strictObject({ ticket: id }),
   'runs.start': v.strictObject({ ticket: id, forMs: whole(0, latestDateMs) }),
   'runs.end': v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
+  'runs.skip': v.strictObject({
+    ticket: id,
+    fromMs: whole(0, latestDateMs),
+    toMs: whole(0, latestDateMs),
+    why: v.picklist(['busy', 'absent']),
+  }),
+  'runs.succeed': v.strictObject({ name: v.custom(isClaimName, claimNameWords), ticket: id, fence: count }),
   'duties.list': v.strictObject({ only: v.optional(v.literal('lock')) }),
 }

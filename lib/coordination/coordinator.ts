@@ -9,10 +9,11 @@ import { abortable } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { leaderDuty } from '../model/lease.js'
-import { defaultTerms, labelOf, leaderTerms, termsOf, timetableOf, unexpected } from './duty-options.js'
+import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
 import { LeasePool } from './lease-pool.js'
 import { acquireLock } from './lock.js'
+import { RefusalQueue } from './refusal-queue.js'
 import { holdForSchedule } from './schedule.js'
 import type { HolderWorld } from './world.js'
 
@@ -24,6 +25,7 @@ export class Coordinator {
   readonly #world: HolderWorld
   readonly #pool: LeasePool
   readonly #warnings: OptionWarnings
+  readonly #refused: RefusalQueue
   /** Includes withdrawn offers until they are released. */
   readonly #runners = new Set<DutyRunner>()
   readonly #named = new Map<string, DutyRunner>()
@@ -34,6 +36,7 @@ export class Coordinator {
   constructor(world: HolderWorld) {
     this.#world = world
     this.#pool = new LeasePool(world)
+    this.#refused = new RefusalQueue(world)
     this.#warnings = new OptionWarnings(world.logger)
   }
 
@@ -61,9 +64,9 @@ export class Coordinator {
     cron: (name, expression, work, o) => {
       const [label, { clock }] = [labelOf('schedule', name), this.#world]
       this.#warnings.bareNumber('cron', o, 'leaseMs')
-      refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs'])
+      refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
-      const hold = holdForSchedule(timetable, work, clock.now())
+      const hold = holdForSchedule({ timetable, timeoutMs: timeLimitOf(label, o), offeredMs: clock.now() }, work)
       return this.#register(work, { label, wanted: { name, kind: 'schedule', timetable }, terms: termsOf(label, o), hold })
     },
   }
@@ -143,7 +146,7 @@ export class Coordinator {
     if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#refuseTaken(label, name)
-    const runner = new DutyRunner(this.#world, this.#pool, offer)
+    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, offer)
     this.#runners.add(runner)
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util'
 import type { CronOptions, LeaseOptions } from '../api/duty-types.js'
 import { claimNameWords, isClaimName } from '../api/lease-verbs.js'
+import { timerMaxMs } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../model/cron.js'
 import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../model/lease.js'
@@ -34,6 +35,13 @@ export function timetableOf(label: string, expression: string, o: CronOptions | 
   if (nextCronMs(expression, timezone, nowMs) === undefined)
     throw invalid(label, 'expression', `"${expression}" never fires again; check its day, month and year`)
   return { expression, timezone, missed }
+}
+
+export function timeLimitOf(label: string, o: CronOptions | undefined): number | undefined {
+  const ms = o?.timeoutMs
+  if (ms === undefined || ms === Number.POSITIVE_INFINITY) return undefined
+  if (typeof ms === 'number' && ms >= 1 && ms <= timerMaxMs) return ms
+  throw unexpected(label, 'timeoutMs', `expected milliseconds from 1 to ${timerMaxMs}`, ms)
 }
 
 export function unexpected(label: string, option: string, expected: string, got: unknown): SkeinError {

@@ -9,8 +9,10 @@ import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
 import { runErrorCharsMax } from '../model/lease.js'
+import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
 import { guarded, OwnClaim, type Wanted } from './own-claim.js'
+import type { RefusalQueue } from './refusal-queue.js'
 import type { HolderWorld } from './world.js'
 
 export interface Offer {
@@ -21,6 +23,8 @@ export interface Offer {
   hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
 }
 
+type Ending = 'returned' | { readonly error: unknown }
+
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
 const settleMs = 5_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
@@ -29,13 +33,15 @@ export class DutyRunner {
   readonly offer: Offer
   readonly world: HolderWorld
   readonly #pool: LeasePool
+  readonly #refused: RefusalQueue
   #active: AbortController | undefined
   #loop: Promise<void> = Promise.resolve()
   /** The last call of the work, however long it takes. */
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(world: HolderWorld, pool: LeasePool, offer: Offer) {
+  constructor(world: HolderWorld, pool: LeasePool, refused: RefusalQueue, offer: Offer) {
+    this.#refused = refused
     this.world = world
     this.#pool = pool
     this.offer = offer
@@ -69,89 +75,137 @@ export class DutyRunner {
    * Calls the work once and records its outcome. Returns how many runs in a row have failed.
    * The caller must have checked `claim.signal` since its last await.
    */
-  async run(claim: OwnClaim, fence: number, work: (turn: Turn) => unknown): Promise<number> {
+  async run(claim: OwnClaim, fence: number, work: (turn: Turn) => unknown, timeoutMs?: number): Promise<number> {
     const isScheduled = this.offer.wanted.kind === 'schedule'
+    const withdrawn = this.#active?.signal ?? AbortSignal.abort()
     // A schedule's claim can last for months. Each run gets its own signal, so that listeners do not pile up.
     const own = new AbortController()
     const unlisten = whenAborted(claim.signal, () => own.abort(claim.signal.reason))
-    const result = await this.#call(work, {
-      signal: guarded(own.signal, claim.lease),
-      fence: BigInt(fence),
-      node: this.world.self().node,
-    })
+    const limit = this.#limit(own, timeoutMs)
+    const turn = { signal: guarded(own.signal, claim.lease), fence: BigInt(fence), node: this.world.self().node }
+    const { ended, result: settled } = this.#call(work, turn)
+    this.#work = ended
+    const outcome = await settled
+    const overdue = limit.end()
     if (isScheduled) unlisten()
-    // The release records an interrupted run. A scheduled run that returned is complete, even if it was aborted.
-    if (result === 'stuck' || (claim.signal.aborted && !(isScheduled && result === 'returned'))) return 0
+    // The app chose the limit so that a hung run holds nothing up.
+    if (overdue !== undefined) this.#work = Promise.resolve()
+    const result = overdue === undefined ? outcome : { error: overdue }
     const end = { ticket: claim.ticket, fence }
+    // A scheduled run that returned is complete, even if it was aborted or has lost its claim.
+    const reportLate = (): Promise<void> => reportLateSuccess(this.world, { ...end, name: this.offer.wanted.name }, withdrawn)
+    if (isScheduled && result === 'stuck') this.#work = ended.then((late) => (late === 'returned' ? reportLate() : undefined))
+    if (isScheduled && result === 'returned') {
+      const isRecorded = claim.lease.isLive() && (await claim.lease.call('runs.end', end).catch(() => undefined)) !== undefined
+      if (!isRecorded || !claim.lease.isLive()) this.#work = reportLate()
+      return 0
+    }
+    // The release records an interrupted run.
+    if (result === 'stuck' || (claim.signal.aborted && overdue === undefined)) return 0
     if (result === 'returned') return await claim.lease.call('runs.end', end)
     own.abort(result.error)
-    this.#warn('the work failed', result.error)
+    this.warn('the work failed', result.error)
     const error = Buffer.from(messageOf(result.error).slice(0, runErrorCharsMax)).toString()
     return Math.max(1, await claim.lease.call('runs.end', { ...end, error }))
   }
 
-  async #call(work: (turn: Turn) => unknown, turn: Turn): Promise<'returned' | 'stuck' | { readonly error: unknown }> {
-    const result = deferred<'returned' | 'stuck' | { readonly error: unknown }>()
+  /** Aborts the run at its time limit. `end` returns the error if that happened. */
+  #limit(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
+    if (timeoutMs === undefined) return { end: () => undefined }
+    let error: SkeinError | undefined
+    const cancel = this.world.clock.after(timeoutMs, () => {
+      if (run.signal.aborted) return
+      const words = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
+      error = new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.offer.label, timeoutMs })
+      run.abort(error)
+    })
+    return {
+      end() {
+        cancel()
+        return error
+      },
+    }
+  }
+
+  /** `ended` waits for the work however long it takes, and `result` only until it counts as stuck. */
+  #call(
+    work: (turn: Turn) => unknown,
+    turn: Turn,
+  ): { readonly ended: Promise<Ending>; readonly result: Promise<Ending | 'stuck'> } {
+    const result = deferred<Ending | 'stuck'>()
     this.#settled = result.promise
-    this.#work = (async () => await work(turn))().then(
-      () => result.resolve('returned'),
-      (error: unknown) => result.resolve({ error }),
+    const ended = (async () => await work(turn))().then(
+      (): Ending => 'returned',
+      (error: unknown): Ending => ({ error }),
     )
+    void ended.then(result.resolve)
     let cancel: (() => void) | undefined
     const unlisten = whenAborted(turn.signal, () => {
       cancel = this.world.clock.after(settleMs, () => {
-        this.#warn(
+        this.warn(
           `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,
         )
         result.resolve('stuck')
       })
     })
-    await result.promise
-    unlisten()
-    cancel?.()
-    return result.promise
+    const done = (): void => {
+      unlisten()
+      cancel?.()
+    }
+    return { ended, result: result.promise.finally(done) }
   }
 
   async #takeTurns(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.world
-    let refusals = 0
+    let failures = 0
+    /** The last refusal that waiting alone does not cure. */
+    let refusal: string | undefined
     while (!signal.aborted) {
       try {
-        await this.#takeTurn(signal)
-        refusals = 0
+        await this.#takeTurn(signal, refusal !== undefined)
+        failures = 0
+        refusal = undefined
       } catch (error) {
         if (signal.aborted) return
-        const isPassing = retryClassOf(error) !== undefined
-        if (!isPassing) this.#warn('cannot start, and will try again', error)
-        await pause(
-          clock,
-          backoffMs(refusals++, isPassing ? { firstMs: 100, maxMs: 1_000 } : { firstMs: 1_000, maxMs: 30_000 }, random),
-          signal,
-        )
+        if (retryClassOf(error) !== undefined) {
+          await pause(clock, backoffMs(failures++, { firstMs: 100, maxMs: 1_000 }, random), signal)
+          continue
+        }
+        if (refusal !== messageOf(error)) this.warn('cannot start, and will try again', error)
+        refusal = messageOf(error)
       }
     }
   }
 
-  async #takeTurn(signal: AbortSignal): Promise<void> {
+  async #takeTurn(signal: AbortSignal, wasRefused: boolean): Promise<void> {
     const { label, wanted, terms, hold } = this.offer
     await abortable(this.#work, signal, label)
-    const claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.world.random))
+    const report = wasRefused ? await this.#refused.enter(signal) : undefined
+    let claim: OwnClaim
+    try {
+      claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.world.random))
+    } catch (error) {
+      report?.('refused')
+      throw error
+    }
     const unlisten = whenAborted(signal, () => claim.lost(signal.reason))
     try {
       await claim.ask({ ...wanted, ifFree: false })
+      report?.('accepted')
       const grant = await claim.grant
       if (grant === undefined || claim.signal.aborted) return
       await hold(this, claim, grant)
-      if (isSkeinError(claim.signal.reason, 'ERR_SKEIN_LEASE_LOST')) this.#warn('the turn ended early', claim.signal.reason)
+      if (isSkeinError(claim.signal.reason, 'ERR_SKEIN_LEASE_LOST')) this.warn('the turn ended early', claim.signal.reason)
     } catch (error) {
       if (claim.lease.isLive()) throw error
     } finally {
+      report?.('refused')
       unlisten()
       await claim.release(this.reason('the turn has ended'))
     }
   }
 
-  #warn(words: string, error?: unknown): void {
+  warn(words: string, error?: unknown): void {
     const { label, wanted } = this.offer
     const cause = error === undefined ? {} : { error: messageOf(error), ...(error instanceof Error && { stack: error.stack }) }
     this.world.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)

@@ -1,6 +1,7 @@
 /** Checks cron expressions and finds their next time. Pure: the caller supplies the time. */
 import { Cron } from 'croner'
 import { messageOf } from '../base/errors.js'
+import { gapEndMs, offsetMs } from './cron-gap.js'
 
 /** The default is not the machine's zone, because managers in different zones must agree. */
 export const defaultTimezone = 'UTC'
@@ -45,5 +46,15 @@ export function nextCronMs(expression: string, timezone: string, afterMs: number
   for (let fromMs = afterMs + 60_000; next !== null && next.getTime() <= afterMs; fromMs += 60_000) {
     next = cron.nextRun(new Date(fromMs))
   }
-  return next?.getTime()
+  const gapMs = timezone === defaultTimezone ? undefined : skippedFixedTimeMs(expression, timezone, afterMs)
+  return gapMs === undefined ? next?.getTime() : Math.min(gapMs, next?.getTime() ?? gapMs)
+}
+
+/** One fixed time of day that falls into a gap runs when the gap ends. croner misses a gap that ends on the next day. */
+function skippedFixedTimeMs(expression: string, timezone: string, afterMs: number): number | undefined {
+  const fields = expression.trim().split(/\s+/)
+  if (!fields.slice(0, fields.length > 5 ? 3 : 2).every((field) => /^\d+$/.test(field))) return undefined
+  const local = new Cron(expression, { utcOffset: 0 }).nextRun(new Date(afterMs + offsetMs(timezone, afterMs)))
+  const endMs = local === null ? undefined : gapEndMs(timezone, local.getTime())
+  return endMs !== undefined && endMs > afterMs ? endMs : undefined
 }

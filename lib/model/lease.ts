@@ -68,6 +68,21 @@ export interface Span {
   readonly toMs: number
 }
 
+export const skipReasons = {
+  busy: 'the previous run had not ended',
+  absent: 'no process was ready to start it in time',
+} as const
+
+/** Consecutive scheduled times that passed without a run. */
+export interface Skip extends Span {
+  readonly why: keyof typeof skipReasons
+  /** The holder that reported the times. */
+  readonly node: string
+  /** Orders the record among the runs. No work receives this fence. */
+  readonly fence: number
+  readonly atMs: number
+}
+
 /** The history of a singleton, of a schedule or of leader work. The record outlives its claims. Locks have no history. */
 export interface DutyRecord {
   readonly name: string
@@ -76,6 +91,8 @@ export interface DutyRecord {
   readonly sinceMs: number
   /** Newest first. */
   readonly runs: readonly Run[]
+  /** Newest first. Recorded from level 5 on. */
+  readonly skips?: readonly Skip[]
   /** Covers every scheduled time that was ever started. Ascending. */
   readonly started: readonly Span[]
   /** The timetable of the latest holder. */
@@ -93,6 +110,9 @@ export type LeaseChange =
   | ({ readonly op: 'claim.ask'; readonly ifFree: boolean } & ClaimRequest)
   | { readonly op: 'claim.drop'; readonly ticket: string }
   | { readonly op: 'run.start'; readonly ticket: string; readonly forMs: number }
+  | ({ readonly op: 'run.skip'; readonly ticket: string; readonly why: Skip['why'] } & Span)
+  /** The run returned after its claim had ended. */
+  | { readonly op: 'run.succeed'; readonly name: string; readonly ticket: string; readonly fence: number }
   | { readonly op: 'run.end'; readonly ticket: string; readonly fence: number; readonly error?: string }
 
 /** Includes the version, so that a delayed duplicate of the request cannot revive a lease that has ended. */

@@ -88,6 +88,8 @@ const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'claim.drop': 3,
   'run.start': 3,
   'run.end': 3,
+  'run.skip': 5,
+  'run.succeed': 5,
   'service.restart': 2,
   'service.retire': 3,
   'rollout.step': 3,

@@ -20,7 +20,13 @@ export function withSpan(spans: readonly Span[], added: Span): readonly Span[] {
 export function timeToRepeat({ runs, timetable }: DutyRecord): number | undefined {
   const [last] = runs
   if (timetable?.missed !== 'run-once' || last?.outcome !== 'lost') return undefined
-  return runs.filter(({ forMs }) => forMs === last.forMs).length < startsMax ? last.forMs : undefined
+  const starts = runs.filter(({ forMs }) => forMs === last.forMs)
+  return starts.length < startsMax && !starts.some(({ outcome }) => outcome === 'ok') ? last.forMs : undefined
+}
+
+/** The latest time up to `nowMs` that was started or skipped, or 0. Later ones stem from a clock that was ahead. */
+export function settledUntil({ started, skips = [] }: DutyRecord, nowMs: number): number {
+  return Math.max(0, ...[...started, ...skips].filter(({ fromMs }) => fromMs <= nowMs).map(({ toMs }) => Math.min(toMs, nowMs)))
 }
 
 export function mayStart(duty: DutyRecord, forMs: number): boolean {

@@ -55,6 +55,8 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.claims.drop': everybody,
   'control.runs.start': everybody,
   'control.runs.end': everybody,
+  'control.runs.skip': everybody,
+  'control.runs.succeed': everybody,
   'control.duties.list': everybody,
   'control.kv.get': everybody,
   'control.kv.read': everybody,

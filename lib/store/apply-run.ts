@@ -8,7 +8,7 @@ import { fenceOf } from './fences.js'
 
 /** One answer lists all duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
-const runsKept = 20
+export const runsKept = 20
 
 /** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
 export function reserveDuty(draft: Draft, { name, kind, sinceMs }: Claim): void {
@@ -50,6 +50,26 @@ export function endRun(draft: Draft, { ticket, fence, error, wallMs }: Extract<L
   finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
 }
 
+/** Extends the newest record if no run has started since. */
+export function skipTimes(draft: Draft, { ticket, fromMs, toMs, why, wallMs }: Extract<LeaseOp, { op: 'run.skip' }>): void {
+  const claim = draft.tables.leases.claim(ticket)
+  if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+  const duty = dutyOf(draft, claim)
+  const [last, ...older] = duty.skips ?? []
+  const continues = last?.why === why && last.fence > (duty.runs[0]?.fence ?? 0) && last.fromMs <= fromMs
+  const skips = continues
+    ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
+    : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
+  write(draft, { ...duty, skips: skips.slice(0, runsKept) })
+}
+
+export function succeedLate(draft: Draft, { name, ticket, fence, wallMs }: Extract<LeaseOp, { op: 'run.succeed' }>): void {
+  const duty = draft.tables.leases.duty(name)
+  if (duty?.kind !== 'schedule') return
+  const isMeant = (run: Run): boolean => run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
+  write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
+}
+
 /** Counts every time up to now as started. */
 export function closeSchedules(draft: Draft): void {
   for (const duty of draft.tables.leases.duties()) {
@@ -60,10 +80,13 @@ export function closeSchedules(draft: Draft): void {
 function forgetIdleDuty(draft: Draft, asker: string): void {
   const { leases } = draft.tables
   const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
-  for (const { name } of [...leases.duties()].sort((a, b) => lastMs(a) - lastMs(b))) {
+  const isIdle = ({ name }: DutyRecord): boolean => {
     const [holder] = leases.queue(name)
-    if (holder !== undefined) continue
-    draft.write({ kind: 'duty', key: name, record: undefined })
+    return holder === undefined
+  }
+  const [oldest] = [...leases.duties()].filter(isIdle).sort((a, b) => lastMs(a) - lastMs(b))
+  if (oldest !== undefined) {
+    draft.write({ kind: 'duty', key: oldest.name, record: undefined })
     return
   }
   const words = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`

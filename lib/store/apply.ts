@@ -25,7 +25,7 @@ import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, u
 import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
 import { beginDrain, recordDrained, steerRollout, stepRollout } from './apply-rollout.js'
-import { endRun, startRun } from './apply-run.js'
+import { endRun, skipTimes, startRun, succeedLate } from './apply-run.js'
 import {
   createService,
   noteEnsured,
@@ -96,6 +96,8 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'claim.drop': dropClaim,
   'run.start': startRun,
   'run.end': endRun,
+  'run.skip': skipTimes,
+  'run.succeed': succeedLate,
   'machine.open': openMachine,
   'machine.append': appendCommand,
   'machine.piece': addPiece,

@@ -37,5 +37,7 @@ export const leaseOpReaders = {
   }),
   'claim.drop': object({ wallMs: number, ticket: string }),
   'run.start': object({ wallMs: number, ticket: string, forMs: natural }),
+  'run.skip': object({ wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') }),
+  'run.succeed': object({ wallMs: number, name: string, ticket: string, fence: natural }),
   'run.end': object({ wallMs: number, ticket: string, fence: natural, error: optional(string) }),
 }

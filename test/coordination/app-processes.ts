@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Status } from '../../lib/index.js'
+import { makeFoundingToken, type Status } from '../../lib/index.js'
 import { eventually, freePorts } from '../cluster/support.js'
 import type { Act } from './history.js'
 
@@ -67,6 +67,24 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   async startManagers(): Promise<void> {
     for (let count = 0; count < 3; count++) await this.add('manager')
     await this.leader()
+  }
+
+  /** Founds a cluster of identical processes. Returns a function that starts another, with a new name and address. */
+  async found(hasDirs: boolean): Promise<() => Promise<App<Commands>>> {
+    const seeds = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+    const token = makeFoundingToken()
+    let count = 0
+    const start = (listen: string): Promise<App<Commands>> => {
+      const dir = hasDirs ? join(this.#dir, `pod-${count++}`) : undefined
+      return this.fork({ join: `skein://${token}@${seeds.join(',')}`, expect: 3, listen, dir })
+    }
+    await Promise.all(seeds.map(start))
+    return async () => {
+      const listen = `127.0.0.1:${(await freePorts(1))[0]}`
+      const app = await start(listen)
+      seeds.unshift(listen) // as a host name would, that resolves to the running processes
+      return app
+    }
   }
 
   async add(role: 'manager' | 'worker'): Promise<App<Commands>> {

@@ -5,16 +5,28 @@ import { openHarness } from '../store/harness.js'
 import { type Act, idleSince, runWorkload, violations } from './history.js'
 import { SimCluster } from './sim-cluster.js'
 
-const ids = ['a', 'b', 'c', 'd']
-
 async function simulate(seed: number, rate?: number) {
   const cluster = await SimCluster.open(seed)
   const { random, processes, harness } = cluster
   const history: Act[] = []
+  const ids = ['a', 'b', 'c', 'd']
+  const unborn = ['e', 'f', 'g', 'h']
   const start = (id: string): void => {
     const { app, clock } = cluster.start(id, rate ?? 0.97 + random() * 0.06)
     const { signal: stopped } = new AbortController()
     void runWorkload(app, { clock, stopped, leaseMs: 2_000, nowMs: () => cluster.nowMs, record: (act) => history.push(act) })
+  }
+  const add = (): void => {
+    const id = unborn.shift() as string
+    ids.push(id)
+    start(id)
+  }
+  /** The node leaves for good, and its name can be given to a later process. */
+  const remove = (id: string): void => {
+    ids.splice(ids.indexOf(id), 1)
+    processes.get(id)?.kill()
+    processes.delete(id)
+    unborn.push(id)
   }
   let term = 0
   const elect = (): (() => void) => {
@@ -33,6 +45,25 @@ async function simulate(seed: number, rate?: number) {
     () => {
       const stopped = victim.coordinator.stop().then(() => victim.kill())
       return () => cluster.settle(stopped).then(() => start(id))
+    },
+    () => {
+      victim.kill()
+      return () => {
+        remove(id)
+        add()
+      }
+    },
+    () => {
+      const stopped = victim.coordinator.stop()
+      return async () => {
+        await cluster.settle(stopped)
+        remove(id)
+        if (ids.length < 2) add()
+      }
+    },
+    () => {
+      if (ids.length < 6) add()
+      return () => undefined
     },
     () => {
       victim.pause()

@@ -51,7 +51,10 @@ export async function runWorkload(
       await work('lock', lock, 5)
       const listed = (await app.duties.list()).items.find(({ name }) => name === 'run-once')
       const ok = listed?.runs.find(({ outcome }) => outcome === 'ok')
-      if (ok !== undefined) record({ type: 'done', name: 'run-once', node: ok.node, fence: Number(ok.fence), atMs: nowMs() })
+      // A success that is reported late cannot prevent a repeat that has already begun.
+      const isLate = listed?.runs.some(({ fence, startedAt }) => ok && fence > ok.fence && Number(startedAt) < Number(ok.endedAt))
+      if (ok !== undefined && !isLate)
+        record({ type: 'done', name: 'run-once', node: ok.node, fence: Number(ok.fence), atMs: nowMs() })
     } catch {
       await pause(clock, 100, stopped) // the faults make calls fail and locks end
     }

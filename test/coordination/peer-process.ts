@@ -43,6 +43,10 @@ const commands = {
     stopped.abort()
     return peer.stop()
   },
+  leave() {
+    stopped.abort()
+    return peer.leave()
+  },
 }
 
 export type Commands = typeof commands

@@ -37,7 +37,7 @@ export class SimCluster {
 
   static async open(seed = 1): Promise<SimCluster> {
     const harness = await openHarness({ seed })
-    await harness.submit(found, { op: 'cluster.level', level: 3 }, ...['a', 'b', 'c', 'd'].flatMap((id) => node(id)))
+    await harness.submit(found, { op: 'cluster.level', level: 5 }, ...[...'abcdefghz'].flatMap((id) => node(id)))
     return new SimCluster(harness, seededRandom(seed + 1_000_000))
   }
 

@@ -3,29 +3,31 @@ import t from 'tap'
 import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually } from '../cluster/support.js'
 import { type App, AppProcesses } from '../coordination/app-processes.js'
-import { idleSince, violations } from '../coordination/history.js'
+import { type Act, idleSince, violations } from '../coordination/history.js'
 import type { Commands } from '../coordination/peer-process.js'
 
 const leaseMs = 2_000
 const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)
 t.setTimeout(rounds * 300_000)
 
+async function resumed(history: readonly Act[], after: string, without?: App<Commands>): Promise<void> {
+  const sinceMs = systemClock.now()
+  await eventually(`all work runs after ${after}`, async () => {
+    const idle = idleSince(
+      history.filter(({ node }) => node !== without?.id),
+      sinceMs,
+    )
+    if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
+    return true
+  })
+}
+
 t.test('holders never overlap and no time starts twice', { timeout: rounds * 300_000 }, async (t) => {
   await using cluster = new AppProcesses<Commands>()
   const { apps, history } = cluster
   await cluster.startManagers()
   await cluster.add('worker')
-  const allWorkRuns = async (after: string, without?: App<Commands>): Promise<void> => {
-    const sinceMs = systemClock.now()
-    await eventually(`all work runs after ${after}`, async () => {
-      const idle = idleSince(
-        history.filter(({ node }) => node !== without?.id),
-        sinceMs,
-      )
-      if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
-      return true
-    })
-  }
+  const allWorkRuns = (after: string, without?: App<Commands>) => resumed(history, after, without)
   const faults: Record<string, readonly [(app: App<Commands>) => unknown, (app: App<Commands>) => unknown]> = {
     kill: [(app) => app.kill(), (app) => app.start().then(() => app.call('compete', leaseMs))],
     pause: [(app) => app.signal('SIGSTOP'), (app) => app.signal('SIGCONT')],
@@ -52,3 +54,46 @@ t.test('holders never overlap and no time starts twice', { timeout: rounds * 300
   }
   t.same(violations(history), [])
 })
+
+for (const hasDirs of [false, true]) {
+  t.test(
+    `the same while processes are replaced, added and removed, with directories: ${hasDirs}`,
+    { timeout: rounds * 300_000 },
+    async (t) => {
+      await using cluster = new AppProcesses<Commands>()
+      const { history } = cluster
+      const startPod = await cluster.found(hasDirs)
+      const live = new Set(cluster.apps)
+      for (const app of live) await app.call('compete', leaseMs)
+      const add = async (): Promise<void> => {
+        const app = await startPod()
+        live.add(app)
+        await app.call('compete', leaseMs)
+        await eventually('exactly the live processes vote', async () => {
+          const { voters, reachable } = (await app.call('status')).quorum
+          return voters === live.size && reachable === voters
+        })
+      }
+      /** Ends the holder of a duty. */
+      const end = async (duty: string, how: 'kill' | 'stop' | 'leave'): Promise<void> => {
+        const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
+        const victim = [...live].find(({ id }) => id === holder?.node)!
+        live.delete(victim)
+        if (how !== 'kill') await victim.call(how)
+        await victim.kill()
+        await resumed(history, `a ${how} of the holder of ${duty}`, victim)
+      }
+      await resumed(history, 'the start')
+      for (let round = 0; round < rounds; round++) {
+        // With directories, a crashed process keeps its vote for 30 s.
+        await end('leader', hasDirs ? 'stop' : 'kill')
+        await add()
+        await add()
+        await end('run-once', 'leave')
+        await end('leader', hasDirs ? 'stop' : 'kill')
+        await add()
+      }
+      t.same(violations(history), [])
+    },
+  )
+}

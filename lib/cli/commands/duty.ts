@@ -22,7 +22,10 @@ async function list(session: Session): Promise<ExitCode> {
     { head: 'NODE', text: ({ holder }) => holder?.nodeName ?? '-' },
     { head: 'SINCE', text: ({ holder }) => (holder === undefined ? '-' : `${age(holder.since, nowMs)} ago`) },
     // Each run of a schedule has its own fence.
-    { head: 'FENCE', text: ({ holder, runs }) => String(runs[0]?.fence ?? holder?.fence ?? '-') },
+    {
+      head: 'FENCE',
+      text: ({ holder, runs }) => String(runs.find(({ outcome }) => outcome !== 'skipped')?.fence ?? holder?.fence ?? '-'),
+    },
     { head: 'WAITING', text: ({ waiting }) => String(waiting.length) },
     { head: 'SCHEDULE', text: ({ schedule }) => (schedule === undefined ? '-' : `${schedule.expression} ${schedule.timezone}`) },
     { head: 'LAST OUTCOME', text: (duty) => lastOutcome(duty, nowMs) },
@@ -39,7 +42,7 @@ async function runs(session: Session, name: string): Promise<ExitCode> {
   const columns: readonly Column<DutyRun>[] = [
     { head: 'FENCE', text: ({ fence }) => String(fence) },
     { head: 'NODE', text: ({ nodeName }) => nodeName },
-    { head: 'SCHEDULED', text: ({ scheduledFor }) => scheduledFor?.toISOString() ?? '-' },
+    { head: 'SCHEDULED', text: scheduledTimes },
     { head: 'STARTED', text: ({ startedAt }) => startedAt.toISOString() },
     { head: 'OUTCOME', text: ({ outcome, error }) => (error === undefined ? outcome : `${outcome}: ${error}`) },
   ]
@@ -47,9 +50,13 @@ async function runs(session: Session, name: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
+function scheduledTimes({ scheduledFor, skippedUntil = scheduledFor }: DutyRun): string {
+  return [...new Set([scheduledFor?.toISOString(), skippedUntil?.toISOString()])].join(' to ') || '-'
+}
+
 function lastOutcome({ runs }: Duty, nowMs: number): string {
   const ended = runs.find(({ endedAt }) => endedAt !== undefined)
   if (ended?.endedAt === undefined) return runs[0]?.outcome ?? '-'
   const text = `${ended.outcome} ${age(ended.endedAt, nowMs)} ago${ended.error === undefined ? '' : `: ${ended.error}`}`
-  return ended === runs[0] ? text : `running; ${text}`
+  return ended === runs[0] && !runs.some(({ outcome }) => outcome === 'running') ? text : `running; ${text}`
 }

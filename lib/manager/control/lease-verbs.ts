@@ -63,6 +63,14 @@ export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>
       await write({ op: 'run.end', ...end }, head)
       return failuresInRow(runsOf(end.ticket))
     },
+    'runs.skip': async (times, head) => {
+      await write({ op: 'run.skip', ...times }, head)
+      return null
+    },
+    'runs.succeed': async (run, head) => {
+      await write({ op: 'run.succeed', ...run }, head)
+      return null
+    },
     'duties.list': async ({ only }) => ({
       items: presentDuties(store.view(), only),
       version: store.view().version,

@@ -9,7 +9,7 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { Confirmations, type DialFinding } from '../../dispatcher/confirmations.js'
 import { deathGraceMs, type Lease } from '../../model/lease.js'
-import { timeToRepeat } from '../../model/schedule-history.js'
+import { settledUntil, timeToRepeat } from '../../model/schedule-history.js'
 import { leaseEnded } from '../../store/apply-lease.js'
 import type { LeaseRow, LeaseView } from '../../store/lease-tables.js'
 import type { Store } from '../../store/store.js'
@@ -238,7 +238,8 @@ export function grantOf(leases: LeaseView, ticket: string): Grant | null {
   const duty = claim.kind === 'schedule' ? leases.duty(claim.name) : undefined
   if (duty === undefined) return grant
   const repeatMs = timeToRepeat(duty)
-  return { ...grant, sinceMs: duty.sinceMs, ...(repeatMs !== undefined && { repeatMs }) }
+  const settledMs = settledUntil(duty, claim.sinceMs)
+  return { ...grant, sinceMs: duty.sinceMs, settledMs, ...(repeatMs !== undefined && { repeatMs }) }
 }
 
 function replaceFeed(tracked: Tracked, feed: Feed | undefined): void {

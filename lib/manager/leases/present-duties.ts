@@ -1,6 +1,7 @@
 /** Turns claims and duty records into the list that users see. Pure. */
 import type { Claimant, Duty, DutyRun } from '../../api/duty-types.js'
-import type { Claim, Run } from '../../model/lease.js'
+import { type Claim, type DutyRecord, type Run, type Skip, skipReasons } from '../../model/lease.js'
+import { runsKept } from '../../store/apply-run.js'
 import type { View } from '../../store/view.js'
 
 export function presentDuties(view: View, only: 'lock' | undefined): readonly Duty<number>[] {
@@ -16,7 +17,7 @@ export function presentDuties(view: View, only: 'lock' | undefined): readonly Du
       kind,
       ...(holder?.fence !== undefined && { holder: { ...claimant(view, holder), fence: holder.fence } }),
       waiting: queue.filter(({ fence }) => fence === undefined).map((claim) => claimant(view, claim)),
-      runs: record?.runs.map((run) => presentRun(view, run)) ?? [],
+      runs: record === undefined ? [] : history(view, record),
       ...(record?.timetable && { schedule: record.timetable }),
     }
   })
@@ -24,6 +25,25 @@ export function presentDuties(view: View, only: 'lock' | undefined): readonly Du
 
 function claimant(view: View, { node, sinceMs }: Claim): Claimant {
   return { node, nodeName: view.node(node)?.name ?? node, since: new Date(sinceMs) }
+}
+
+function history(view: View, { runs, skips = [] }: DutyRecord): readonly DutyRun<number>[] {
+  const all = [...runs.map((run) => presentRun(view, run)), ...skips.map((skip) => presentSkip(view, skip))]
+  return all.sort((a, b) => b.fence - a.fence).slice(0, runsKept)
+}
+
+function presentSkip(view: View, { node, fence, atMs, fromMs, toMs, why }: Skip): DutyRun<number> {
+  return {
+    node,
+    nodeName: view.node(node)?.name ?? node,
+    fence,
+    outcome: 'skipped',
+    startedAt: new Date(atMs),
+    endedAt: new Date(atMs),
+    scheduledFor: new Date(fromMs),
+    skippedUntil: new Date(toMs),
+    error: skipReasons[why],
+  }
 }
 
 function presentRun(view: View, { node, fence, outcome, startedMs, endedMs, forMs, error }: Run): DutyRun<number> {

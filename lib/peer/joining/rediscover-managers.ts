@@ -1,6 +1,6 @@
 /**
  * Finds the managers after all of them have moved. It acts when a worker reaches no manager, or a manager sees no leader. It
- * dials the join string's addresses and the addresses that demoted managers report. These are only hints: certificates
+ * dials the join string's addresses and the addresses that other managers report. These are only hints: certificates
  * authenticate the peers, and the join token is not used.
  */
 import type { ManagerAddress } from '../../api/session.js'
@@ -14,6 +14,8 @@ import type { Seeds } from '../client/seeds.js'
 
 export interface SeedKeeperWorld {
   readonly node: string
+  /** This peer's own address. */
+  address?(): string
   /** Undefined without a join string. */
   readonly seeds: Seeds | undefined
   readonly pool: LinkPool
@@ -30,7 +32,8 @@ export interface SeedKeeperWorld {
 
 /** Long enough to reach a manager that has not moved. */
 const firstLookMs = 3_000
-const lookMs = 15_000
+/** Workers are many, so they look seldom. A manager's start waits for its look, because it needs a link to the leader. */
+const lookMs = { worker: 15_000, manager: 2_000 }
 const dialMs = 3_000
 
 export class SeedKeeper {
@@ -55,7 +58,7 @@ export class SeedKeeper {
   #schedule(delayMs: number): void {
     this.#cancel = this.#world.clock.after(delayMs, () => {
       void this.#look().finally(() => {
-        if (this.#cancel !== undefined) this.#schedule(lookMs)
+        if (this.#cancel !== undefined) this.#schedule(lookMs[this.#world.manager() === undefined ? 'worker' : 'manager'])
       })
     })
   }
@@ -64,16 +67,18 @@ export class SeedKeeper {
   async #look(): Promise<void> {
     const { node: self, seeds, pool, manager, managers, heard, refused } = this.#world
     if (!this.#isLost()) return
-    const demoted = managers().flatMap(({ node }) => {
+    // A lost worker is linked only to demoted managers. A lost manager may be linked to a follower of a leader that has moved.
+    const linked = managers().flatMap(({ node }) => {
       const link = pool.link(node)
-      return link === undefined || link.identity.role === 'manager' ? [] : [link]
+      return link === undefined ? [] : [link]
     })
-    const named = await Promise.all([seeds?.list() ?? [], ...demoted.map(managersAsOf)])
+    const named = await Promise.all([seeds?.list() ?? [], ...linked.map(managersAsOf)])
     for (const address of new Set(named.flat())) {
       if (this.#cancel === undefined || !this.#isLost()) return
       // Dialling a linked node would replace its link and break the calls on it.
       const there = this.#met.get(address) ?? managers().find((known) => known.address === address)?.node
       if (there !== undefined && pool.link(there) !== undefined) continue
+      if (address === this.#world.address?.()) continue
       try {
         const { identity } = await pool.dial(address, { deadlineMs: dialMs })
         this.#met.set(address, identity.node)

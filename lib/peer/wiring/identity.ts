@@ -77,7 +77,17 @@ export function startSeedKeeper(peer: PeerState): void {
   const [manager, managers] = [() => peer.manager, () => peer.managerAddresses()]
   const heard = (news: readonly ManagerAddress[]): void => peer.identity.heardManagers(news)
   const refused = (error: SkeinError): void => peer.startupWatch?.fail(error)
-  peer.seedKeeper = new SeedKeeper({ node: peer.id, seeds, pool, clock, manager, managers, heard, refused })
+  peer.seedKeeper = new SeedKeeper({
+    node: peer.id,
+    address: () => peer.known().address,
+    seeds,
+    pool,
+    clock,
+    manager,
+    managers,
+    heard,
+    refused,
+  })
   peer.seedKeeper.start()
 }
 

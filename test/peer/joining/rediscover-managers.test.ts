@@ -13,13 +13,14 @@ function world(names: string[] | undefined, manager?: { leaderNode(): string | u
   const linked = new Set<string>()
   /** A node that is linked as a worker and reports these managers. */
   const demoted = new Map<string, readonly string[]>()
+  const follower = { reports: [] as string[] }
   const dialled: string[] = []
   const refusals: string[] = []
   let managers: readonly ManagerAddress[] = [{ node: 'ma', address: '10.0.0.1:7946' }]
   const pool = {
     link: (node: string) => {
       const role = demoted.has(node) ? 'worker' : 'manager'
-      return linked.has(node) ? { identity: { role }, call: async () => demoted.get(node) } : undefined
+      return linked.has(node) ? { identity: { role }, call: async () => demoted.get(node) ?? follower.reports } : undefined
     },
     dial: async (address: string) => {
       dialled.push(address)
@@ -48,7 +49,7 @@ function world(names: string[] | undefined, manager?: { leaderNode(): string | u
       for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
     }
   }
-  return { keeper, clock, here, linked, refusals, demoted, dialled, pass, managers: () => managers }
+  return { keeper, clock, here, linked, refusals, demoted, follower, dialled, pass, managers: () => managers }
 }
 
 t.test('a worker that lost all known managers finds them by resolving its join string again', async (t) => {
@@ -142,4 +143,16 @@ t.test('a removed node learns of its removal from any current manager', async (t
   await pass(4_000)
   keeper.stop()
   t.same(refusals, ['ERR_SKEIN_REMOVED'])
+})
+
+t.test('a manager without a leader soon learns from a follower where the leader has moved', async (t) => {
+  const { keeper, here, linked, dialled, pass, follower } = world(undefined, { leaderNode: () => undefined })
+  linked.add('ma')
+  keeper.start()
+  await pass(4_000)
+  here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
+  follower.reports = ['10.0.0.1:7946', '10.0.0.2:7946']
+  await pass(2_000)
+  keeper.stop()
+  t.same(dialled, ['10.0.0.2:7946'])
 })

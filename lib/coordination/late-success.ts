@@ -1,0 +1,26 @@
+/** Reports a scheduled run that returned after its claim had ended. The report needs no lease. */
+import type { LeaseVerbs } from '../api/lease-verbs.js'
+import { backoffMs } from '../base/backoff.js'
+import { makeId } from '../base/ids.js'
+import { pause } from '../base/pause.js'
+import { retry, retryClassOf } from '../base/retry.js'
+import type { HolderWorld } from './world.js'
+
+const deadlineMs = 5_000
+
+/** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
+export async function reportLateSuccess(
+  { caller, clock, random }: HolderWorld,
+  run: LeaseVerbs['runs.succeed'][0],
+  withdrawn: AbortSignal,
+): Promise<void> {
+  const head = { requestId: makeId(random), deadlineMs }
+  await retry(
+    () => caller.call('runs.succeed', run, head),
+    async (error, retries) => {
+      if (retryClassOf(error) === undefined) throw error
+      await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), withdrawn)
+      withdrawn.throwIfAborted()
+    },
+  ).catch(() => undefined) // below level 5 the run stays lost
+}
