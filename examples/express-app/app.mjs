@@ -30,6 +30,6 @@ try {
   const failed = peer.ended.then((error) => error && Promise.reject(error))
   await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT'), failed])
 } finally {
-  server.close()
+  await new Promise((resolve) => server.close(resolve))
   await peer.stop()
 }

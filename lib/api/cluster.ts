@@ -1,6 +1,6 @@
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
-import { isSkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
 import { type Logger, silentLogger } from '../base/logger.js'
 import { retry } from '../base/retry.js'
 import type { LogOptions } from '../drivers/driver.js'
@@ -140,7 +140,10 @@ export function clusterOver(
         const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
         return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
       }),
-    versions: async (ref, o) => (await call('rollouts.versions', { ref }, o, { name: 'services.versions' })).items,
+    async versions(ref, o) {
+      const { items, stale } = await call('rollouts.versions', { ref }, o, { name: 'services.versions' })
+      return stale === true ? items.map((item) => ({ ...item, stale })) : items
+    },
     pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
     resumeRollout: (ref, o) =>
       changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
@@ -196,7 +199,13 @@ export function clusterOver(
     secrets: {
       create: async (spec, o) => await call('secrets.create', newPayload('secret', spec), o),
       get: (ref, o) => call('secrets.get', { ref }, o),
-      matches: async (ref, data, o) => await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o),
+      async matches(ref, data, o) {
+        const answer: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
+        if (typeof answer === 'boolean') return answer
+        // Without a quorum, a manager of release 0.4.0 answers `{ stale: true }`, which a caller would take for a match.
+        const words = 'secrets.matches refused: the manager has no quorum. Bring managers back'
+        throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, (await call('status', {}, withoutRequestId(o))).quorum)
+      },
       list: async (filter = {}, o) => await call('secrets.list', { filter: filterOf('secrets.list', filter) }, o),
       async update(ref, change, o) {
         refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data'])
@@ -224,7 +233,7 @@ export function clusterOver(
       list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
       remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
     },
-    kv: kvOver(caller, clock, warnings, processLease),
+    kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
     events: (o) => events(caller, clock, o),
     watch(o: WatchOptions = {}) {

@@ -66,7 +66,7 @@ export interface ControlVerbs extends StateVerbs, LeaseVerbs, MachineVerbs, Imag
   'services.restart': [{ readonly ref: string }, Service]
   'rollouts.rollback': [{ readonly ref: string; readonly to?: number }, Service]
   'rollouts.steer': [{ readonly ref: string; readonly action: 'pause' | 'resume' }, Service]
-  'rollouts.versions': [{ readonly ref: string }, { readonly items: readonly ServiceVersion[] }]
+  'rollouts.versions': [{ readonly ref: string }, { readonly items: readonly ServiceVersion[]; readonly stale?: boolean }]
   'rollouts.plan': [
     { readonly specs: readonly ServiceSpec[]; readonly missing: 'refuse' | 'assume' },
     { readonly items: readonly ServicePlan[] },
@@ -209,13 +209,51 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'kv.list',
 ])
 
+/** The verbs whose result is an object, which can carry the mark `stale`. */
+type MarkableVerb = {
+  [V in Verb]: ControlVerbs[V][1] extends readonly unknown[] ? never : ControlVerbs[V][1] extends object ? V : never
+}[Verb]
+
 /**
- * Reads that a manager without quorum answers from its own tables, marked stale. Key reads are excluded because programs base
- * decisions on their values.
+ * Reads that a manager without quorum answers from its own tables, marked stale. Every other verb is refused. Reads of keys,
+ * of machines and of a secret's value are left out, because programs base decisions on them.
  */
-export const maybeStaleVerbs: ReadonlySet<Verb> = new Set(
-  [...readVerbs].filter((verb) => verb !== 'rollouts.plan' && verb !== 'machines.query' && !/^(?:kv|images|builds)\./.test(verb)),
-)
+export const maybeStaleVerbs: ReadonlySet<Verb> = new Set<MarkableVerb>([
+  'ca.show',
+  'duties.list',
+  'nodes.list',
+  'nodes.get',
+  'services.get',
+  'services.list',
+  'services.endpoints',
+  'rollouts.versions',
+  'tasks.list',
+  'tasks.get',
+  'tasks.why',
+  'registries.list',
+  'routes.why',
+  'volumes.list',
+  'volumes.get',
+  'secrets.get',
+  'secrets.list',
+  'configs.get',
+  'configs.list',
+  'networks.get',
+  'networks.list',
+  'events.list',
+  'machines.list',
+])
+
+/** A renewal overtakes the link's queue, which an app's large writes may fill for seconds. */
+export function channelOf(verb: Verb): 'session' | 'rpc' {
+  return verb === 'leases.renew' ? 'session' : 'rpc'
+}
+
+/**
+ * ERR_SKEIN_BUSY reaches the caller after this time. If a refusal came within the same turn, an app that retries at once would
+ * never yield to the event loop, and would block the renewals of its own leases.
+ */
+export const busyPauseMs = 50
 
 /** The error for a write that may or may not have been applied. */
 export function unknownOutcome(

@@ -38,7 +38,7 @@ export interface Lock extends AsyncDisposable {
   readonly name: string
   /** See `Turn.fence`. */
   readonly fence: bigint
-  /** Aborts when the lock is lost or released, before another process can get it. */
+  /** Aborts when the lock is lost or released, before another process can get it. At `stop()`, release the lock within 5 s. */
   readonly signal: AbortSignal
   /** Never rejects. If the cluster is unreachable, the lock ends with its lease. Idempotent. */
   release(): Promise<void>
@@ -87,10 +87,15 @@ export interface Duty<Fence = bigint> {
 export interface Locks {
   /**
    * Waits for the lock, in order of asking. `signal` cancels only the wait. Locks are not reentrant.
-   * @throws ERR_SKEIN_TIMEOUT (`waitMs` passed), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a duty has the name),
+   * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a duty has the name),
    * ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
    */
   acquire(name: string, o?: LockOptions): Promise<Lock>
+  /**
+   * Like `acquire`, but resolves to undefined if the lock is held. `waitMs` is 0 by default.
+   * @throws as `acquire`; ERR_SKEIN_TIMEOUT only if the cluster did not answer
+   */
+  tryAcquire(name: string, o?: LockOptions): Promise<Lock | undefined>
   /** The held locks, with the processes that wait for them. */
   list(o?: Call): Promise<List<Duty>>
 }

@@ -22,6 +22,8 @@ export interface UrlWhy {
   readonly steps: readonly PathStep[]
   /** The first broken step. Absent if the URL should answer. */
   readonly broken?: PathStep
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
 }
 
 /** The certificate of a host of the HTTP routes. */

@@ -1,4 +1,5 @@
 /** The public types of the key-value store. See docs/kv.md. */
+import type { SkeinError } from '../base/errors.js'
 import type { Call, Version } from './types.js'
 
 export interface KeyEntry {
@@ -26,7 +27,7 @@ export interface KeyList extends AsyncIterable<KeyEntry> {
 export interface KeyLifetime {
   /** The leader deletes the key this many milliseconds after the write. From 1 to a year. */
   readonly ttlMs?: number
-  /** The key is deleted when this peer or client stops, dies, or loses contact with the leader for 10 s. */
+  /** The key is deleted when this peer or client stops, dies, or loses contact with the leader for 10 s. See `KV.onLost`. */
   readonly ephemeral?: boolean
 }
 
@@ -78,6 +79,11 @@ export interface KV {
   list(prefix: string, o?: Call): KeyList
   /** Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop. */
   watch(prefix: string, o?: { readonly since?: Version; readonly signal?: AbortSignal }): AsyncIterable<KeyChange>
+  /**
+   * Calls `listener` when this process has lost its ephemeral keys, after a pause or without a leader. A stop does not count.
+   * @example peer.kv.onLost(() => peer.kv.put(`present/${peer.id}`, '', { ephemeral: true }))
+   */
+  onLost(listener: (reason: SkeinError<'ERR_SKEIN_LEASE_LOST'>) => unknown): Disposable
   /**
    * Applies all writes in order if all checks hold, and otherwise none. Resolves with the version of the written keys.
    * @throws ERR_SKEIN_VERSION_CONFLICT naming the first check that failed, ERR_SKEIN_TOO_LARGE

@@ -5,10 +5,12 @@ import { assert } from '../base/assert.js'
 import { toBytes } from '../base/bytes.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import { type Logger, silentLogger } from '../base/logger.js'
 import { settlesWithin } from '../base/pause.js'
 import { transactionBytesMax, transactionItemsMax } from '../model/kv.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from './call-options.js'
 import { type CallHead, type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from './control.js'
+import { EphemeralKeys } from './ephemeral-keys.js'
 import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from './kv-types.js'
 import { watchKeys } from './kv-watch.js'
 import type { OptionWarnings } from './option-warnings.js'
@@ -16,7 +18,7 @@ import { ttlSchema, ttlWords, type WireWrite } from './state-verbs.js'
 import type { Version } from './types.js'
 
 /** Resolves with the lease that ends with this peer or client. */
-export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string }>
+export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string; readonly signal: AbortSignal }>
 type Page = ControlVerbs['kv.list'][1]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
@@ -26,7 +28,9 @@ export function kvOver(
   clock: Clock,
   warnings: OptionWarnings,
   processLease: ProcessLease | undefined,
+  logger: Pick<Logger, 'warn'> = silentLogger,
 ): KV {
+  const ephemeralKeys = new EphemeralKeys(logger)
   const call = async <V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead) =>
     await caller.call(verb, readParams(verb, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
@@ -35,7 +39,8 @@ export function kvOver(
       writes: itemsOf('writes', writes).map(writeOf),
     })
     refuseTooLarge([...params.checks, ...params.writes])
-    if (!writes.some(isEphemeral)) return await caller.call('kv.transaction', params, head)
+    const firstEphemeral = writes.find(isEphemeral)
+    if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
     const endMs = clock.now() + head.deadlineMs
     const opened = processLease(head)
@@ -43,7 +48,8 @@ export function kvOver(
       const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
       throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
     }
-    const { id: lease } = await opened
+    const { id: lease, signal: leaseEnd } = await opened
+    ephemeralKeys.willWrite(firstEphemeral.key, leaseEnd)
     const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease } : write))
     return await caller.call(
       'kv.transaction',
@@ -86,6 +92,7 @@ export function kvOver(
       )
       return watchKeys(caller, clock, params, o?.signal)
     },
+    onLost: (listener) => ephemeralKeys.onLost(listener),
     transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
     async increment(key, by = 1, o = undefined) {
       warnings.bareNumber('kv.increment', o, 'ttlMs')

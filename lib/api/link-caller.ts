@@ -7,7 +7,7 @@ import type { Random } from '../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../base/retry.js'
 import type { Link } from '../overlay/transport/index.js'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, LogRequest, StreamVerb, Verb } from './control.js'
-import { readVerbs, unknownOutcome } from './control.js'
+import { busyPauseMs, channelOf, readVerbs, unknownOutcome } from './control.js'
 import { LogPosition } from './log-position.js'
 import type { LogLine } from './types.js'
 
@@ -93,6 +93,7 @@ export class LinkCaller implements ControlCaller {
         isTooEarly(error) ||
         (link && (await this.#mayFindLeader(link, error, beginMs, head)))
       if (!mayRetry) {
+        if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(clock, busyPauseMs)
         if (!writes) throw error
         // A manager that did not answer may still have applied the write.
         if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
@@ -129,7 +130,8 @@ export class LinkCaller implements ControlCaller {
       void choice.better(link).then((isFound) => isFound && elsewhere.abort())
     })
     try {
-      return await link.call(`control.${verb}`, envelope, { deadlineMs: o.deadlineMs, signal: elsewhere.signal })
+      const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(verb) }
+      return await link.call(`control.${verb}`, envelope, options)
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
       const { node } = link.identity

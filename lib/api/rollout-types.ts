@@ -39,6 +39,8 @@ export interface ServiceVersion {
   /** Names of the secrets that the version needs. */
   readonly secrets: readonly string[]
   readonly configs: readonly string[]
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
 }
 
 export interface DrainCall extends WaitingCall {

@@ -205,6 +205,8 @@ export interface Status {
 
 /** The cluster's root certificates. */
 export interface CertificateAuthority {
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
   /** Newest first. The newest root issues new certificates. */
   readonly roots: readonly {
     /** SHA-256 of the certificate, in hex: what join tokens pin. */

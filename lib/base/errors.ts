@@ -18,7 +18,7 @@ export interface ErrorDetail {
   /** Someone else changed the object since the version you saw. */
   ERR_SKEIN_VERSION_CONFLICT: { readonly expected: number; readonly current: unknown }
   /** The object cannot be changed or removed in its present state; the message says what to do first. */
-  ERR_SKEIN_PRECONDITION: { readonly what: string }
+  ERR_SKEIN_PRECONDITION: { readonly what: string; readonly holder?: string }
   /** This peer does not lead; `leader` is the node id to ask, if known. */
   ERR_SKEIN_NOT_LEADER: { readonly leader: string | undefined; readonly address?: string }
   /** No majority of managers answers: the write was refused and has not happened. */
@@ -27,8 +27,13 @@ export interface ErrorDetail {
   ERR_SKEIN_OUTCOME_UNKNOWN: { readonly requestId: string }
   /** Too many requests are in progress. Retry later, after `retryAfterMs` if it is set. */
   ERR_SKEIN_BUSY: { readonly limit: string; readonly retryAfterMs?: number }
-  /** The deadline passed before an answer came. A write gets this code only if nothing was written, and otherwise ERR_SKEIN_OUTCOME_UNKNOWN. */
-  ERR_SKEIN_TIMEOUT: { readonly what: string; readonly timeoutMs: number }
+  /** The deadline passed before an answer came. A write gets this code only if nothing was written, and otherwise ERR_SKEIN_OUTCOME_UNKNOWN. For a lock, `reason` says whether it was held. */
+  ERR_SKEIN_TIMEOUT: {
+    readonly what: string
+    readonly timeoutMs: number
+    readonly reason?: 'held' | 'no-answer'
+    readonly holder?: string
+  }
   /** The caller's signal was aborted. */
   ERR_SKEIN_ABORTED: { readonly what: string }
   /** The peer, link or runner is stopped or stopping. */

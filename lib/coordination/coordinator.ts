@@ -2,7 +2,7 @@
 
 import { headOf, refuseUnknown } from '../api/call-options.js'
 import type { CallHead } from '../api/control.js'
-import type { Coordination, Duty, LeaseOptions, Registration, Turn } from '../api/duty-types.js'
+import type { Coordination, Duty, LeaseOptions, Lock, LockOptions, Registration, Turn } from '../api/duty-types.js'
 import { OptionWarnings } from '../api/option-warnings.js'
 import type { Call, List } from '../api/types.js'
 import { abortable } from '../base/abort.js'
@@ -12,7 +12,8 @@ import { leaderDuty } from '../model/lease.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
 import { LeasePool } from './lease-pool.js'
-import { acquireLock } from './lock.js'
+import { acquireLock, unlessHeld } from './lock.js'
+import { OwnLocks } from './own-locks.js'
 import { RefusalQueue } from './refusal-queue.js'
 import { holdForSchedule } from './schedule.js'
 import type { HolderWorld } from './world.js'
@@ -24,6 +25,7 @@ const always = (): boolean => true
 export class Coordinator {
   readonly #world: HolderWorld
   readonly #pool: LeasePool
+  readonly #locks: OwnLocks
   readonly #warnings: OptionWarnings
   readonly #refused: RefusalQueue
   /** Includes withdrawn offers until they are released. */
@@ -37,6 +39,7 @@ export class Coordinator {
     this.#world = world
     this.#pool = new LeasePool(world)
     this.#refused = new RefusalQueue(world)
+    this.#locks = new OwnLocks(world)
     this.#warnings = new OptionWarnings(world.logger)
   }
 
@@ -44,8 +47,11 @@ export class Coordinator {
     locks: {
       acquire: async (name, o, ...extra) => {
         this.#warnings.bareNumber('locks.acquire', o, 'waitMs', extra)
-        this.#refuseTaken(labelOf('lock', name), name)
-        return await acquireLock(this.#world, this.#pool, name, o)
+        return await this.#acquire(name, o)
+      },
+      tryAcquire: async (name, o, ...extra) => {
+        this.#warnings.bareNumber('locks.tryAcquire', o, 'waitMs', extra)
+        return await unlessHeld(this.#acquire(name, { ...o, waitMs: o?.waitMs ?? 0 }))
       },
       list: (o) => this.#list('locks.list', { only: 'lock' }, o),
     },
@@ -118,7 +124,7 @@ export class Coordinator {
   }
 
   /**
-   * Aborts all work, waits for it to settle, then ends the leases. Never rejects. Idempotent.
+   * Aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
    * @param deserted Aborts when too few managers remain to answer.
    */
   stop(deserted?: AbortSignal): Promise<void> {
@@ -130,7 +136,11 @@ export class Coordinator {
     if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
     const runners = [...this.#runners]
     const released = Promise.all(runners.map((runner) => runner.stop('this process is stopping')))
+    void this.#locks.abortHeld(stopped('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
+    // Aborted work may have needed a lock to finish. From here on, no lock is granted.
+    this.#locks.refuseFurther(stopped('lock'))
+    await this.#locks.abortHeld(stopped('lock'))
     await this.#briefly(released, deserted)
     await this.#briefly(this.#pool.close(stopped('lease')), deserted)
   }
@@ -139,6 +149,11 @@ export class Coordinator {
     const done = new AbortController()
     await Promise.race([answer, pause(this.#world.clock, farewellMs, AbortSignal.any([done.signal, deserted ?? done.signal]))])
     done.abort()
+  }
+
+  async #acquire(name: string, o: LockOptions | undefined): Promise<Lock> {
+    this.#refuseTaken(labelOf('lock', name), name)
+    return await acquireLock(this.#world, this.#pool, this.#locks, name, o)
   }
 
   #register(work: unknown, offer: Offer): Registration {

@@ -26,7 +26,7 @@ export interface Offer {
 type Ending = 'returned' | { readonly error: unknown }
 
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
-const settleMs = 5_000
+export const settleMs = 5_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {

@@ -8,6 +8,7 @@ import { isSkeinError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retry, retryClassOf } from '../base/retry.js'
+import type { Turnstile } from '../base/turnstile.js'
 import { deathGraceMs } from '../model/lease.js'
 import type { HolderWorld } from './world.js'
 
@@ -17,6 +18,7 @@ export const trustedPart = 0.9
 const renewEveryMsMax = 2_000
 /** Limits the rate of attempts while a stream fails as soon as it opens. */
 const followAgainMs = 100
+const busyAgainMs = 50
 const callDeadlineMs = 5_000
 /** Limits the rate of attempts to report the end while they fail at once. */
 const closeAgainMs = 200
@@ -26,12 +28,24 @@ export interface ClaimListener {
   lost(reason: unknown): void
 }
 
+/** What the leases of one process share. */
+export interface Shared {
+  /** Aborts when the process stops. */
+  readonly stopping: AbortSignal
+  /** Limits the requests for claims in flight. */
+  readonly asks: Turnstile
+  /** Limits the other writes, so that a release never waits behind a burst of requests. */
+  readonly others: Turnstile
+}
+
 interface Stream {
   readonly cancel: AbortController
   readonly sinceMs: number
   received: number
   /** How many grants the leader had sent at the previous renewal. */
   expected: number
+  /** How many grants had arrived at the previous renewal. */
+  receivedBefore: number
 }
 
 export class HeldLease {
@@ -40,7 +54,7 @@ export class HeldLease {
   readonly claims = new Map<string, ClaimListener>()
   readonly #world: HolderWorld
   readonly #ttlMs: number
-  readonly #stopping: AbortSignal
+  readonly #shared: Shared
   readonly #ended = new AbortController()
   /** When the last successful renewal was sent. The leader counts from its arrival, which is later. */
   #renewedMs: number
@@ -50,10 +64,9 @@ export class HeldLease {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  /** @param stopping Aborts when the process stops. */
-  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number, stopping: AbortSignal) {
+  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number, shared: Shared) {
     this.id = lease
-    this.#stopping = stopping
+    this.#shared = shared
     this.#world = world
     this.#ttlMs = ttlMs
     this.#renewedMs = sentMs
@@ -62,13 +75,16 @@ export class HeldLease {
   }
 
   start(): void {
-    const { clock } = this.#world
-    const everyMs = Math.min(this.#ttlMs / 5, renewEveryMsMax)
+    const [{ clock }, everyMs] = [this.#world, this.#renewEveryMs]
     // Renewals overlap, so that a call to a paused manager does not hold up the next call.
     this.#cancelRenewals = clock.every(everyMs, () => void this.#renew())
     this.#armExpiry()
     void this.#follow()
     if (clock.now() - this.#renewedMs > everyMs) void this.#renew()
+  }
+
+  get #renewEveryMs(): number {
+    return Math.min(this.#ttlMs / 5, renewEveryMsMax)
   }
 
   get signal(): AbortSignal {
@@ -86,8 +102,20 @@ export class HeldLease {
     return Math.floor(this.#world.clock.now() + this.#wallOffsetMs)
   }
 
-  /** Repeats a write until it has an answer. @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends */
-  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0]): Promise<LeaseVerbs[V][1]> {
+  /**
+   * Repeats a write until it has an answer.
+   * @param unwanted If this signal aborts while the write waits behind a burst, the write is not sent.
+   * @throws {SkeinError} a final refusal, ERR_SKEIN_ABORTED if the lease ends, or the reason of `unwanted`
+   */
+  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0], unwanted?: AbortSignal): Promise<LeaseVerbs[V][1]> {
+    return (verb === 'claims.ask' ? this.#shared.asks : this.#shared.others).pass(() => {
+      if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
+      unwanted?.throwIfAborted()
+      return this.#write(verb, params)
+    })
+  }
+
+  #write<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0]): Promise<LeaseVerbs[V][1]> {
     const { caller, clock, random } = this.#world
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const answer = retry(
@@ -142,13 +170,13 @@ export class HeldLease {
       () => caller.call('leases.close', { lease: this.id }, head),
       async (error) => {
         if (retryClassOf(error) === undefined) throw error
-        await pause(clock, closeAgainMs, this.#stopping)
-        this.#stopping.throwIfAborted()
+        await pause(clock, closeAgainMs, this.#shared.stopping)
+        this.#shared.stopping.throwIfAborted()
       },
     ).catch(() => undefined) // the lease expires by itself
   }
 
-  async #renew(caller: ControlCaller = this.#world.caller): Promise<void> {
+  async #renew(caller: ControlCaller = this.#world.caller, firstMs = this.#world.clock.now()): Promise<void> {
     if (!this.isLive()) return
     const { clock, random } = this.#world
     const sentMs = clock.now()
@@ -161,21 +189,26 @@ export class HeldLease {
       this.#armExpiry()
       if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(sent)
     } catch (error) {
-      // After any other error the next renewal tries again, until the lease expires.
       if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+      // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
+      if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
+      await pause(clock, busyAgainMs, this.signal)
+      if (this.#renewedMs < firstMs && clock.now() < firstMs + this.#renewEveryMs) await this.#renew(caller, firstMs)
     }
   }
 
-  /** A stream through a paused manager stays open but delivers nothing. */
+  /** A stream through a paused manager stays open but delivers nothing. A stream that is only behind is kept. */
   #checkStream(sent: number | null): void {
     const stream = this.#stream
-    if (stream === undefined || sent === null || stream.received < stream.expected) void this.#follow()
-    else stream.expected = sent
+    const isStuck = stream !== undefined && stream.received < stream.expected && stream.received === stream.receivedBefore
+    if (stream === undefined || sent === null || isStuck) return void this.#follow()
+    stream.expected = sent
+    stream.receivedBefore = stream.received
   }
 
   async #follow(): Promise<void> {
     const { caller, clock } = this.#world
-    const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0 }
+    const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0, receivedBefore: 0 }
     this.#stream?.cancel.abort()
     this.#stream = stream
     let isBroken = false
@@ -188,6 +221,8 @@ export class HeldLease {
         else claim.granted(grant)
       }
     } catch (error) {
+      // A refused stream never opened, so the leader suspects nothing. The next renewal opens another.
+      if (isSkeinError(error, 'ERR_SKEIN_BUSY') && stream.received === 0) return
       isBroken = !isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
     }
     const earlyMs = stream.sinceMs + followAgainMs - clock.now()

@@ -2,7 +2,8 @@
 import { setMaxListeners } from 'node:events'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
-import { HeldLease, trustedPart } from './held-lease.js'
+import { Turnstile } from '../base/turnstile.js'
+import { HeldLease, type Shared, trustedPart } from './held-lease.js'
 import type { HolderWorld } from './world.js'
 
 export interface LeaseTerms {
@@ -16,6 +17,8 @@ const idleMs = 15_000
 const openDeadlineMs = 10_000
 /** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
 const opensMax = 3
+/** Writes of claims in flight. More would add no throughput, and twice this number must stay below a link's limit on calls. */
+const writesAtOnce = 256
 
 interface Entry {
   readonly opened: Promise<HeldLease>
@@ -28,6 +31,11 @@ export class LeasePool {
   readonly #entries = new Map<string, Entry>()
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
+  readonly #shared: Shared = {
+    stopping: this.#closed.signal,
+    asks: new Turnstile(writesAtOnce),
+    others: new Turnstile(writesAtOnce),
+  }
   #lastInOrder: Promise<HeldLease> | undefined
 
   constructor(world: HolderWorld) {
@@ -81,8 +89,7 @@ export class LeasePool {
       const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
       try {
         const answer = await caller.call('leases.open', params, head)
-        if (clock.now() - sentMs < trustedPart * answer.ttlMs)
-          return new HeldLease(this.#world, answer, sentMs, this.#closed.signal)
+        if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new HeldLease(this.#world, answer, sentMs, this.#shared)
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
       }

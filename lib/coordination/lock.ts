@@ -8,14 +8,23 @@ import { makeId } from '../base/ids.js'
 import { labelOf, termsOf, unexpected } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
+import type { OwnLocks } from './own-locks.js'
 import type { HolderWorld } from './world.js'
+
+type Reason = 'held' | 'no-answer'
 
 /** `waitMs` limits the wait for other holders. The cluster gets at least this long to answer, so a free lock is not missed. */
 const answerMsMin = 2_000
 const checkManagers = 'check that a majority of managers runs'
 
 /** See `Locks.acquire`. */
-export async function acquireLock(world: HolderWorld, pool: LeasePool, name: string, o: LockOptions | undefined): Promise<Lock> {
+export async function acquireLock(
+  world: HolderWorld,
+  pool: LeasePool,
+  own: OwnLocks,
+  name: string,
+  o: LockOptions | undefined,
+): Promise<Lock> {
   const label = labelOf('lock', name)
   const { signal, deadlineMs } = headOf(label, o, ['leaseMs', 'waitMs'])
   const terms = termsOf(label, o)
@@ -28,27 +37,34 @@ export async function acquireLock(world: HolderWorld, pool: LeasePool, name: str
   const unlisten = whenAborted(signal, () =>
     givenUp.abort(new SkeinError('ERR_SKEIN_ABORTED', `${label}: aborted`, { what: label }, { cause: signal?.reason })),
   )
+  const endWait = own.waits(givenUp)
   let cancelTimer: (() => void) | undefined
-  const limit = (afterMs: number, timeoutMs: number, words: string): void => {
+  const limit = (afterMs: number, timeoutMs: number, reason: Reason, words: string): void => {
     cancelTimer?.()
     if (afterMs > timerMaxMs) return
-    cancelTimer = clock.after(Math.max(0, afterMs), () => givenUp.abort(timeout(label, timeoutMs, `${label}: ${words}`)))
+    cancelTimer = clock.after(Math.max(0, afterMs), () =>
+      givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${words}`)),
+    )
   }
   let claim: OwnClaim | undefined
   try {
     // If the lease is lost during the wait, ask again under a new lease.
     for (;;) {
       givenUp.signal.throwIfAborted()
-      limit(answerMs, answerMs, `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
+      limit(answerMs, answerMs, 'no-answer', `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
       claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
       await abortable(claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }), givenUp.signal, label)
       limit(
         Math.ceil(endMs - clock.now()),
         waitMs,
+        'held',
         `still held after ${waitMs} ms; raise waitMs, or find the holder with skein duty ls`,
       )
       const grant = await abortable(claim.grant, givenUp.signal, label)
-      if (grant !== undefined && !claim.signal.aborted) return lockOf(name, grant.fence, claim)
+      givenUp.signal.throwIfAborted()
+      if (grant === undefined || claim.signal.aborted) continue
+      own.holds(name, claim)
+      return lockOf(name, grant.fence, claim)
     }
   } catch (error) {
     void claim?.release(error)
@@ -56,6 +72,17 @@ export async function acquireLock(world: HolderWorld, pool: LeasePool, name: str
   } finally {
     cancelTimer?.()
     unlisten()
+    endWait()
+  }
+}
+
+/** Resolves to undefined if the lock is held. */
+export async function unlessHeld(acquired: Promise<Lock>): Promise<Lock | undefined> {
+  try {
+    return await acquired
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT') && error.detail.reason === 'held') return undefined
+    throw error
   }
 }
 
@@ -66,14 +93,17 @@ function lockOf(name: string, fence: number, claim: OwnClaim): Lock {
 
 function explained(label: string, waitMs: number, answerMs: number, error: unknown): unknown {
   // The leader does not send ERR_SKEIN_TIMEOUT itself, because callers retry that code.
-  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') return timeout(label, waitMs, error.message)
+  if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'held') {
+    const { holder } = error.detail
+    return timeout(label, waitMs, { reason: 'held', ...(holder !== undefined && { holder }) }, error.message)
+  }
   // Only the opening of the lease was in doubt. The lock was not asked for.
-  if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN'))
-    return timeout(label, answerMs, `${label}: the cluster did not answer; ${checkManagers}`)
+  if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') || isSkeinError(error, 'ERR_SKEIN_TIMEOUT'))
+    return timeout(label, answerMs, { reason: 'no-answer' }, `${label}: the cluster did not answer; ${checkManagers}`)
   if (!(error instanceof SkeinError) || error.message.startsWith(label)) return error
   return new SkeinError(error.code, `${label}: ${error.message}`, error.detail, { cause: error })
 }
 
-function timeout(what: string, timeoutMs: number, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what, timeoutMs })
+function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what, timeoutMs, ...why })
 }

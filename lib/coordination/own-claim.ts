@@ -11,6 +11,8 @@ export class OwnClaim implements ClaimListener {
   readonly ticket: string
   /** Aborts when the claim is lost or released. */
   readonly signal: AbortSignal
+  /** Called when the cluster no longer keeps the claim for the app: at its release, or when its lease ends. */
+  onOver: (() => void) | undefined
   readonly #ended = new AbortController()
   /** Created on first use, because locks never yield. */
   #yielding: AbortController | undefined
@@ -42,7 +44,7 @@ export class OwnClaim implements ClaimListener {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
-    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id })
+    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id }, this.#ended.signal)
     this.#asked = answer.then(
       () => 'queued',
       () => 'refused',
@@ -51,7 +53,7 @@ export class OwnClaim implements ClaimListener {
       const grant = await answer
       if (grant !== null) this.granted(grant)
     } catch (error) {
-      if (lease.isLive()) throw error
+      if (lease.isLive() && error !== this.signal.reason) throw error
     }
   }
 
@@ -65,8 +67,13 @@ export class OwnClaim implements ClaimListener {
     this.#yielding?.abort()
   }
 
-  /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
   lost(reason: unknown): void {
+    this.abort(reason)
+    this.onOver?.()
+  }
+
+  /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
+  abort(reason: unknown): void {
     this.#ended.abort(reason)
     this.#yield()
     this.#grant.resolve(undefined)

@@ -489,7 +489,8 @@ export class Manager {
 
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
   async #confirm(term: number): Promise<void> {
-    await this.raft.read()
+    // Renewals and heartbeats depend on this read, so an app's reads must not crowd it out.
+    await this.raft.read({ isUrgent: true })
     if (this.#leadership.term !== term) throw this.#notLeader()
   }
 

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { CallQueue } from '../api/call-queue.js'
 import { clusterOver } from '../api/cluster.js'
 import { LinkCaller } from '../api/link-caller.js'
 import type { Replication } from '../api/machine-types.js'
@@ -109,7 +110,7 @@ class RunningPeer implements Peer {
     const relay = new LinkCaller({ clock, random, stopping, choice })
     this.#relay = relay
     this.#caller = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
-    const caller = new PutGatherer(this.#caller, clock)
+    const caller = new CallQueue(new PutGatherer(this.#caller, clock), clock)
     this.#coordinator = new Coordinator({
       caller,
       clock,
@@ -121,7 +122,7 @@ class RunningPeer implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
     })
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
-    this.#replication = replicationOver({ caller: this.#caller, clock, own: this.#state.machines })
+    this.#replication = replicationOver({ caller, clock, own: this.#state.machines })
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#state.clock,

@@ -8,6 +8,9 @@ import type { Clock } from '../base/clock.js'
 import type { Op, StoreCommand } from '../model/command.js'
 import type { View } from './view.js'
 
+/** Smaller differences between the clocks are ignored, so that two reads of one time give the same result. */
+const jitterMs = 100
+
 export class LeaderTime {
   readonly #clock: Pick<Clock, 'now' | 'wallMs'>
   /** The latest known time, and the monotonic clock's reading when it became known. */
@@ -26,6 +29,12 @@ export class LeaderTime {
   /** Like `now`, but does not remember the wall clock. Followers use this, so that their clock errors do not outlast a correction. */
   peek(): number {
     return Math.max(this.#clock.wallMs(), this.#extrapolated())
+  }
+
+  /** Converts a time of this clock, such as the end of a key, to the wall clock that an app compares it with. */
+  onWallClock(atMs: number): number {
+    const aheadMs = this.peek() - this.#clock.wallMs()
+    return aheadMs > jitterMs ? atMs - aheadMs : atMs
   }
 
   /** Every replica calls this with each command's time, so that the next leader continues from there. */

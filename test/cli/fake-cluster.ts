@@ -174,7 +174,7 @@ export function fakeCluster(state: FakeState): Cluster {
     yield* state.logLines?.() ?? state.logs
   }
   return {
-    locks: { acquire: needsPeers, list: needsPeers },
+    locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
     duties: { list: needsPeers },
     singleton: needsPeers,
     why: needsPeers,
@@ -412,6 +412,7 @@ export function fakeCluster(state: FakeState): Cluster {
       },
     },
     kv: {
+      onLost: needsPeers,
       async get(key, o) {
         heard('kv.get', key, o?.stale)
         return state.kv.get(key)

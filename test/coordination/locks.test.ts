@@ -148,3 +148,73 @@ t.test('a number in place of the options causes a warning that names the likely 
   app.onLeader(work, number)
   t.match(warnings, [/^locks.acquire: .*{ waitMs: 5000 }/, /^singleton: .*{ leaseMs: 5000 }/, /^cron: /, /^onLeader: /])
 })
+
+t.test('a stop aborts the signal of a held lock, and the next holder waits for the release', async (t) => {
+  const { cluster, a, lock, takeoverMs } = await held()
+  a.clock.after(3_000, () => void lock.release())
+  const stopped = a.coordinator.stop()
+  t.match(lock.signal.reason, { code: 'ERR_SKEIN_STOPPED' })
+  await t.rejects(cluster.settle(a.app.locks.acquire('y')), { code: 'ERR_SKEIN_STOPPED' })
+  const tookMs = await takeoverMs()
+  t.ok(tookMs > 2_900 && tookMs < 3_200, String(tookMs))
+  await cluster.settle(stopped)
+  t.same(a.warnings, [])
+})
+
+t.test('a lock that is never released delays a stop by 5 s, with a warning', async (t) => {
+  const { a, takeoverMs } = await held()
+  void a.coordinator.stop()
+  const tookMs = await takeoverMs()
+  t.ok(tookMs >= 5_000 && tookMs < 5_200, String(tookMs))
+  t.match(a.warnings, [/^lock x: not released 5000 ms after/])
+})
+
+t.test('work that a stop has aborted may still take a lock to finish', async (t) => {
+  const cluster = await SimCluster.open()
+  const a = cluster.start('a')
+  let isFlushed = false
+  a.app.singleton('exporter', async ({ signal }) => {
+    await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    await using lock = await a.app.locks.acquire('flush')
+    isFlushed = !lock.signal.aborted
+  })
+  await cluster.run(300)
+  await cluster.settle(a.coordinator.stop())
+  t.ok(isFlushed)
+})
+
+t.test('a held lock and a silent cluster give different results', async (t) => {
+  const { cluster, b } = await held()
+  const { locks } = b.app
+  t.equal(await cluster.settle(locks.tryAcquire('x')), undefined)
+  t.equal(await cluster.settle(locks.tryAcquire('x', { waitMs: 300 })), undefined)
+  t.match(await cluster.settle(locks.tryAcquire('free')), { name: 'free' })
+  await t.rejects(cluster.settle(locks.acquire('x', { waitMs: 0 })), {
+    code: 'ERR_SKEIN_TIMEOUT',
+    detail: { reason: 'held', holder: 'a' },
+  })
+  b.network = 'cut'
+  const silent = { code: 'ERR_SKEIN_TIMEOUT', detail: { reason: 'no-answer' } }
+  await t.rejects(cluster.settle(locks.tryAcquire('y')), silent)
+  await t.rejects(cluster.settle(locks.acquire('y', { waitMs: 0 })), silent)
+})
+
+t.test('in a burst of locks the excess waits in order, and a request that was given up is never sent', async (t) => {
+  const { cluster, b } = await held()
+  await cluster.settle(b.app.locks.acquire('opens the lease'))
+  const entries = cluster.harness.log.length
+  const burst = Array.from({ length: 1_500 }, (_, at) => b.app.locks.acquire(`lock-${at}`))
+  const cancel = new AbortController()
+  const last = t.rejects(b.app.locks.acquire('last', { signal: cancel.signal }), { code: 'ERR_SKEIN_ABORTED' })
+  await cluster.run(20)
+  t.ok(cluster.harness.log.length - entries <= 512)
+  cancel.abort()
+  const fences = (await cluster.settle(Promise.all(burst))).map(({ fence }) => Number(fence))
+  await last
+  await cluster.run(200)
+  t.same(
+    fences,
+    fences.toSorted((x, y) => x - y),
+  )
+  t.equal(cluster.harness.log.length - entries, 1_500)
+})

@@ -22,6 +22,7 @@ export function addHoldCommands(service: Command, act: Act): void {
 async function why(session: Session, url: string, { address }: { readonly address?: string }): Promise<ExitCode> {
   const answer = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
   const { steps, broken } = answer
+  if (answer.stale === true) session.output.sayStale()
   const lines = steps.map(({ step, state, text }) => `${state.padEnd(9)}${step.padEnd(16)}${text}`)
   const verdict = broken === undefined ? 'the request reaches a task' : `first broken step: ${broken.step}`
   session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')

@@ -50,6 +50,7 @@ async function rotateToken(session: Session, role: NodeRole): Promise<ExitCode> 
 async function showRoots(session: Session): Promise<ExitCode> {
   const cluster = await session.cluster()
   const authority = await cluster.ca.show(session.call)
+  if (authority.stale === true) session.output.sayStale()
   return say(session, authority, authority.waitingFor.length === 0 ? [] : (await cluster.nodes.list(session.call)).items)
 }
 

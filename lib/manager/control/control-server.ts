@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises'
 import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../api/control.js'
-import { maybeStaleVerbs, readVerbs, unknownOutcome } from '../../api/control.js'
+import { busyPauseMs, maybeStaleVerbs, readVerbs, unknownOutcome } from '../../api/control.js'
 import type { Status } from '../../api/types.js'
 import { Cancellers } from '../../base/cancellers.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { backup } from './backup.js'
@@ -45,8 +46,12 @@ export class ControlServer implements ControlCaller {
     try {
       return await this.#callLeader(verb, params, head)
     } catch (error) {
-      if (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && maybeStaleVerbs.has(verb)) return this.#stale(verb, params)
-      throw error
+      if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#world.clock, busyPauseMs)
+      if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || !maybeStaleVerbs.has(verb)) throw error
+      return await this.#stale(verb, params).catch((absent: unknown) => {
+        // An error carries no mark, and the object may exist in entries that this manager lacks.
+        throw isSkeinError(absent, 'ERR_SKEIN_NOT_FOUND') ? error : absent
+      })
     }
   }
 

@@ -22,7 +22,7 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
         value: value && ownCopy(value),
         version: store.view().version,
         keyVersion,
-        ...(expiresAtMs !== undefined && { expiresAt: new Date(expiresAtMs) }),
+        ...(expiresAtMs !== undefined && { expiresAt: new Date(store.time.onWallClock(expiresAtMs)) }),
       }
     },
     'kv.transaction': async ({ checks, writes }, head) =>

@@ -2,10 +2,11 @@
 import type { CallHead } from '../../api/control.js'
 import type { LeaseVerbs } from '../../api/lease-verbs.js'
 import { deferred } from '../../base/deferred.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { type LeaseChange, leaseId, type Run } from '../../model/lease.js'
 import { afterFairly } from '../../overlay/transport/index.js'
 import { leaseEnded } from '../../store/apply-lease.js'
+import type { View } from '../../store/view.js'
 import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from '../leases/lease-keeper.js'
 import { presentDuties } from '../leases/present-duties.js'
 import type { Handlers, Writer } from './writer.js'
@@ -47,7 +48,9 @@ export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>
       return null
     },
     'claims.ask': async (request, head) => {
-      await write({ op: 'claim.ask', ...request }, head)
+      await write({ op: 'claim.ask', ...request }, head).catch((error: unknown) => {
+        throw withHolder(store.view(), request.name, error)
+      })
       return grantOf(store.view().leases, request.ticket)
     },
     'claims.drop': async ({ ticket }, head) => {
@@ -88,6 +91,13 @@ async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string
   const finding = await Promise.race([dial(address), late.promise])
   cancel()
   return finding === 'accepting' ? address : ''
+}
+
+/** The holder is added here, because the outcome that `apply` stores must be the same in every release. */
+function withHolder(view: View, name: string, error: unknown): unknown {
+  const [claim] = view.leases.queue(name)
+  if (claim === undefined || !isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'held') return error
+  return new SkeinError(error.code, error.message, { ...error.detail, holder: view.node(claim.node)?.name ?? claim.node })
 }
 
 function failuresInRow(runs: readonly Run[]): number {

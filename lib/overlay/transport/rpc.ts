@@ -4,12 +4,13 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Identity, LinkRole, LinkSide } from '../../security/index.js'
 import { badMessage, countValues } from '../../wire/index.js'
+import { CallBudget, type Lane, laneOf } from './call-budget.js'
 import { Inlet, Outlet } from './flow.js'
 import { afterFairly, noAnswer } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
 import { type CallMode, decodeRpc, encodeRpc, headOfCall, isResult, type RpcMessage } from './rpc-messages.js'
 
-/** The channel of a call and its reply. `session` overtakes the `rpc` queue and is only for heartbeats. */
+/** The channel of a call and its reply. `session` overtakes the `rpc` queue and is only for heartbeats, renewals and probes. */
 export type CallChannel = 'rpc' | 'session'
 
 export interface CallOptions {
@@ -86,6 +87,7 @@ export interface RpcWorld {
 
 interface Outgoing {
   readonly method: string
+  readonly lane: Lane
   readonly channel: CallChannel
   readonly itemValuesMax: number
   /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
@@ -98,6 +100,7 @@ interface Outgoing {
 
 interface Incoming {
   readonly method: string
+  readonly lane: Lane
   readonly sizeBytes: number
   /** The channel of the request and its reply. */
   readonly channel: CallChannel
@@ -136,16 +139,6 @@ class CallContext implements RpcContext {
   }
 }
 
-const callsMax = 1024
-/** The call limit between managers. A manager relays for all its clients and workers, and none of them may exhaust the limit. */
-const relayedMax = 16 * callsMax
-
-function callsMaxOf(role: LinkRole, method: string): number {
-  if (role !== 'manager') return callsMax
-  // Extra room keeps worker sessions running when client calls reach the limit.
-  return method.startsWith('relay.') ? relayedMax + callsMax : relayedMax
-}
-
 /** Limit on the values in one message, which are decoded before the method is known. A newcomer needs only a short request. */
 function valuesMaxOf(role: LinkRole): number | undefined {
   if (role === 'manager') return undefined
@@ -160,6 +153,8 @@ const valueBytes = 64
 
 /** Total parameter size of the calls being served. A thousand large calls would otherwise exhaust memory. */
 const callsMaxBytes = 64 * 1024 * 1024
+/** Room beyond `callsMaxBytes` that an app's calls cannot take, so that renewals and heartbeats still pass. */
+const reserveBytes = 8 * 1024 * 1024
 const deadlineDefaultMs = 30_000
 const chunkMaxBytes = 64 * 1024
 /** Upper bound for an item's encoding overhead. */
@@ -170,6 +165,8 @@ export class Rpc {
   readonly #world: RpcWorld
   readonly #outgoing = new Map<number, Outgoing>()
   readonly #incoming = new Map<number, Incoming>()
+  readonly #asked = new CallBudget()
+  readonly #served = new CallBudget()
   #incomingBytes = 0
   #nextId: number
   #closed: SkeinError | undefined
@@ -314,8 +311,8 @@ export class Rpc {
     if (signal?.aborted) throw abortedCall(method, signal)
     const refusal = this.#world.refuseToAsk(method)
     if (refusal !== undefined) throw refusal
-    if (this.#outgoing.size >= callsMaxOf(this.#world.link.identity.role, method))
-      throw tooMany(this.#outgoing.size, 'awaiting an answer')
+    const lane = laneOf(method)
+    if (this.#asked.isFull(lane, this.#world.link.identity.role)) throw tooMany(this.#asked.count(lane), 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
@@ -330,6 +327,7 @@ export class Rpc {
     const outgoing = {
       id,
       method,
+      lane,
       channel,
       itemValuesMax,
       result: deferred<unknown>(),
@@ -343,6 +341,7 @@ export class Rpc {
     // Streams never await this promise, so prevent an unhandled rejection.
     if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
+    this.#asked.take(lane)
     return outgoing
   }
 
@@ -371,6 +370,7 @@ export class Rpc {
     const call = this.#outgoing.get(id)
     if (call === undefined) return
     this.#outgoing.delete(id)
+    this.#asked.giveBack(call.lane)
     call.release()
     call.outlet?.release()
     if (error === undefined) call.result.resolve(value)
@@ -385,13 +385,15 @@ export class Rpc {
     const { handlers, link } = this.#world
     if (this.#isOurs(id) || this.#incoming.has(id)) throw badMessage('rpc.id', 'an id of the caller, not in use', id)
     const handler = handlers.get(method)
-    const refusal = handler === undefined ? unknownMethod(method) : this.#refusal(method, sizeBytes)
+    const lane = laneOf(method)
+    const refusal = handler === undefined ? unknownMethod(method) : this.#refusal(method, lane, sizeBytes)
     if (handler === undefined || refusal !== undefined) {
       this.#send({ type: 'error', id, ...errorToWire(refusal) }, channel)
       return
     }
     const call: Incoming = {
       method,
+      lane,
       sizeBytes,
       channel,
       abort: new AbortController(),
@@ -400,15 +402,15 @@ export class Rpc {
       isDropped: false,
     }
     this.#incoming.set(id, call)
+    this.#served.take(lane)
     this.#incomingBytes += sizeBytes
     const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
     void this.#run(id, call, method, () => handler(params, context))
   }
 
-  #refusal(method: string, sizeBytes: number): SkeinError | undefined {
-    if (this.#incoming.size >= callsMaxOf(this.#world.link.identity.role, method))
-      return tooMany(this.#incoming.size, 'under way')
-    if (this.#incomingBytes + sizeBytes > callsMaxBytes) return tooMuch()
+  #refusal(method: string, lane: Lane, sizeBytes: number): SkeinError | undefined {
+    if (this.#served.isFull(lane, this.#world.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
+    if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooMuch()
     return this.#world.authorize(method)
   }
 
@@ -479,7 +481,8 @@ export class Rpc {
     call.outlet?.release()
   }
 
-  #release(id: number, { sizeBytes }: Incoming): void {
+  #release(id: number, { lane, sizeBytes }: Incoming): void {
+    this.#served.giveBack(lane)
     this.#incoming.delete(id)
     this.#incomingBytes -= sizeBytes
   }

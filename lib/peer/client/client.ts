@@ -1,6 +1,8 @@
 import { invalidOption, refuseUnknown, sharedOptions } from '../../api/call-options.js'
+import { CallQueue } from '../../api/call-queue.js'
 import { clusterOver } from '../../api/cluster.js'
 import { LinkCaller } from '../../api/link-caller.js'
+import { OptionWarnings } from '../../api/option-warnings.js'
 import { PutGatherer } from '../../api/put-gatherer.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
@@ -30,13 +32,12 @@ export async function connect(
   refuseUnknown('connect', o, ['signal', 'discover', 'logger'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
   if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
-  if (o.discover !== undefined && typeof o.discover !== 'boolean')
-    throw invalidOption('discover', 'connect: discover: expected true or false', o.discover)
   const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
+  new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
   const links = new ClientLinks(url)
   const choice = new ManagerChoice(links)
   const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
-  const caller = new PutGatherer(linked, systemClock)
+  const caller = new CallQueue(new PutGatherer(linked, systemClock), systemClock)
   const self = { node: `client-${makeId(systemRandom)}` }
   const coordinator = new Coordinator({
     caller,
@@ -61,7 +62,7 @@ export async function connect(
   return {
     ...cluster,
     ...coordinator.api,
-    ...replicationOver({ caller: linked, clock: systemClock }),
+    ...replicationOver({ caller, clock: systemClock }),
     stop,
     [Symbol.asyncDispose]: stop,
   }

@@ -1,6 +1,7 @@
 /** A manager's outgoing calls to other peers, and its TCP probes. */
 
 import * as v from 'valibot'
+import { channelOf } from '../../api/control.js'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
@@ -41,7 +42,7 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
         to,
         `control.${verb}`,
         { params, requestId, deadlineMs, forwarded: true, ...(who !== undefined && { who }), ...(by !== undefined && { by }) },
-        { deadlineMs, ...(signal && { signal }) },
+        { deadlineMs, channel: channelOf(verb), ...(signal && { signal }) },
       )) as never,
     forwardStream: (to, verb, params, signal) =>
       pool.stream(to, `control.${verb}`, { params, forwarded: true }, { ...(signal && { signal }) }) as AsyncIterable<never>,

@@ -30,7 +30,7 @@ import { makeCore } from './make-core.js'
 import { metricsOf, type RaftRunnerMetrics, RunnerCounts } from './metrics.js'
 import { type RaftRunnerOptions, type ResolvedRunnerOptions, resolveRunnerOptions } from './options.js'
 import { Applier } from './requests/applier.js'
-import { Proposals, type ProposeOptions, type WaitOptions } from './requests/proposals.js'
+import { type ConfirmOptions, Proposals, type ProposeOptions, type WaitOptions } from './requests/proposals.js'
 import { Proposer } from './requests/proposer.js'
 import { Reader } from './requests/reader.js'
 import { confChangeRefused, notAVoter, notLeader, stopped } from './requests/refusals.js'
@@ -254,7 +254,7 @@ export class RaftRunner implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
    * @see Ongaro 2014 §6.4
    */
-  async read(o: WaitOptions = {}): Promise<void> {
+  async read(o: ConfirmOptions = {}): Promise<void> {
     this.#refuseUnlessRunning()
     await this.#reader.confirmed(o)
   }

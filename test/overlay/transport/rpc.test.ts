@@ -463,6 +463,17 @@ for (const network of networks()) {
       t.match(await waiting[0], { code: 'ERR_SKEIN_LINK_LOST' })
     })
 
+    t.test('heartbeats, renewals and claims pass while other calls are at their limit', async (t) => {
+      const vital = ['session.beat', 'control.leases.renew', 'control.claims.drop', 'control.status']
+      const handlers: Record<string, RpcHandler> = { 'control.wait': (_params, { signal }) => forever(signal) }
+      for (const method of vital) handlers[method] = async () => method
+      const { link, client } = await connect(t, network, handlers, { role: 'worker' })
+      const waiting = Array.from({ length: 1024 }, () => failure(link.call('control.wait', null)))
+      t.same(await Promise.all(vital.map((method) => link.call(method, null))), vital)
+      await client.stop()
+      await Promise.all(waiting)
+    })
+
     t.test('cancelled calls count against the limit until their handlers end', async (t) => {
       let underWay = 0
       const over = deferred()

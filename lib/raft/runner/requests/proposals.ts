@@ -9,6 +9,11 @@ export interface WaitOptions {
   readonly signal?: AbortSignal
 }
 
+export interface ConfirmOptions extends WaitOptions {
+  /** Exempts the read from `maxPendingReads`. For reads that must not fail under load, and whose number the caller bounds. */
+  readonly isUrgent?: boolean
+}
+
 export interface ProposeOptions extends WaitOptions {
   /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
   readonly requestId?: string

@@ -2,7 +2,7 @@ import type { Moment, RawNode, ReadState } from '../../core/index.js'
 import type { ResolvedRunnerOptions } from '../options.js'
 import type { QuorumStatus } from '../status.js'
 import type { Applier } from './applier.js'
-import type { WaitOptions } from './proposals.js'
+import type { ConfirmOptions, WaitOptions } from './proposals.js'
 import { Reads } from './reads.js'
 import { aborted, busy, noQuorum, withoutLease } from './refusals.js'
 
@@ -33,8 +33,8 @@ export class Reader {
   }
 
   /** Resolves when the state machine holds everything that was committed before the call. */
-  async confirmed(o: WaitOptions): Promise<void> {
-    await this.#wait(this.#deadlineOf(o), o.signal)
+  async confirmed(o: ConfirmOptions): Promise<void> {
+    await this.#wait(this.#deadlineOf(o), o)
     this.confirmedCount++
   }
 
@@ -44,14 +44,14 @@ export class Reader {
     const deadlineAtMs = this.#deadlineOf(o)
     const index = this.#node.leaseIndex(this.#moment())
     if (index !== undefined) {
-      if (index > this.#applier.appliedIndex) await this.#wait(deadlineAtMs, o.signal, index)
+      if (index > this.#applier.appliedIndex) await this.#wait(deadlineAtMs, o, index)
       // The lease may have expired during the wait. Check it again, with no await between the check and the read.
       if (this.#node.leaseIndex(this.#moment()) !== undefined) {
         this.byLease++
         return look()
       }
     }
-    await this.#wait(deadlineAtMs, o.signal)
+    await this.#wait(deadlineAtMs, o)
     this.confirmedCount++
     return look()
   }
@@ -89,9 +89,9 @@ export class Reader {
   }
 
   /** @param index The read index, if already known. */
-  #wait(deadlineAtMs: number, signal: AbortSignal | undefined, index?: number): Promise<void> {
+  #wait(deadlineAtMs: number, { signal, isUrgent = false }: ConfirmOptions, index?: number): Promise<void> {
     if (signal?.aborted) throw aborted('read')
-    if (this.#reads.size >= this.#options.maxPendingReads) throw busy('maxPendingReads')
+    if (!isUrgent && this.#reads.size >= this.#options.maxPendingReads) throw busy('maxPendingReads')
     const done = this.#reads.wait(deadlineAtMs, signal, () => aborted('read'), index)
     this.#wake()
     return done

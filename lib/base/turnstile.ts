@@ -1,0 +1,32 @@
+import { BoundedQueue } from './bounded-queue.js'
+
+/** Runs a limited number of acts at once. Further acts wait, and begin in the order in which they came. */
+export class Turnstile {
+  readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER, 'refuse')
+  #free: number
+
+  constructor(atOnce: number) {
+    this.#free = atOnce
+  }
+
+  get hasRoom(): boolean {
+    return this.#free > 0
+  }
+
+  get waiting(): number {
+    return this.#waiting.size
+  }
+
+  /** Calls `act` synchronously if there is room. */
+  async pass<T>(act: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    try {
+      return await act()
+    } finally {
+      const next = this.#waiting.shift()
+      if (next === undefined) this.#free++
+      else next()
+    }
+  }
+}

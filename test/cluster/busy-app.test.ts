@@ -1,0 +1,66 @@
+// An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
+import t from 'tap'
+import { maybeStaleVerbs } from '../../lib/api/control.js'
+import { connect } from '../../lib/index.js'
+import { eventually, freshDir, startPeer } from './support.js'
+
+t.setTimeout(240_000)
+const timing = { tickMs: 100, electionTicks: 10 }
+const leader = await startPeer(t, { name: 'a', dir: freshDir(t), timing })
+const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })
+
+await t.test('an app that makes more calls than a link takes, and repeats refused calls at once, keeps its lock', async (t) => {
+  const lock = await worker.locks.acquire('held', { leaseMs: 5_000 })
+  const [endMs, codes] = [performance.now() + 6_000, new Set<string>()]
+  const loop = async () => {
+    while (performance.now() < endMs) await worker.nodes.get('w').catch(({ code }) => codes.add(code))
+  }
+  await Promise.all(Array.from({ length: 1_200 }, loop))
+  t.same([...codes], ['ERR_SKEIN_BUSY'])
+  t.equal(lock.signal.reason, undefined)
+  await lock.release()
+})
+
+await t.test('a burst of writes waits and is applied in order', async (t) => {
+  for (const peer of [worker, leader]) {
+    const sums = await Promise.all(Array.from({ length: 3_000 }, () => peer.kv.increment(peer.name, 1, { deadlineMs: 120_000 })))
+    t.ok(sums.every((sum, at) => sum === at + 1))
+  }
+})
+
+await t.test('a burst of locks is granted whole, and other calls go on', async (t) => {
+  const burst = Promise.all(Array.from({ length: 3_000 }, (_, at) => worker.locks.acquire(`lock-${at}`, { deadlineMs: 120_000 })))
+  for (let count = 1; count <= 5; count++) t.equal(await worker.kv.increment('visits'), count)
+  await Promise.all((await burst).map((lock) => lock.release()))
+  t.same((await worker.locks.list()).items, [])
+})
+
+await t.test('connect warns of a value of discover that is not a boolean', async (t) => {
+  const warnings: string[] = []
+  const logger = { debug() {}, info() {}, warn: (_: object, words: string) => warnings.push(words), error() {} }
+  await using _client = await connect(await leader.invite('worker'), { discover: 1 as never, logger })
+  t.match(warnings, [/^connect: discover: expected true or false, got 1/])
+})
+
+await t.test('without a quorum each answer is marked or refused, and the writer of an ephemeral key is told', async (t) => {
+  const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager'), timing })
+  await eventually('two voters', async () => leader.status().quorum.voters === 2)
+  await leader.secrets.create({ name: 'password', data: 'right' })
+  await leader.services.create({ name: 'web', task: { command: ['true'] }, mode: { replicas: 0 } })
+  const lost = new Promise((resolve) => worker.kv.onLost(resolve))
+  await worker.kv.put('present/w', '', { ephemeral: true })
+  await second.stop()
+  await eventually('the quorum is lost', async () => (await leader.nodes.list()).stale)
+  const refused = { code: 'ERR_SKEIN_NO_QUORUM' }
+  await Promise.all([
+    t.rejects(leader.secrets.matches('password', 'wrong'), refused),
+    t.rejects(leader.services.get('absent'), refused),
+    t.resolveMatch(leader.services.get('web'), { stale: true }),
+    t.resolveMatch(leader.services.versions('web'), [{ stale: true }]),
+    t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),
+  ])
+  t.same(
+    [...maybeStaleVerbs].filter((verb) => /^kv\.|matches|query/.test(verb)),
+    [],
+  )
+})
