@@ -5,6 +5,8 @@ import type { Field } from './fields.js'
 import { type Findings, type Note, type Place, pathTo, refuse } from './notes.js'
 import { fieldAt } from './readers.js'
 
+const nameCharsMax = 63
+
 /** Maps a prefix of a spec path to the stack file key that it came from. */
 const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.resources.reserve.cpus', 'deploy.resources.reservations.cpus'],
@@ -80,10 +82,16 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     rest = without(rest, part, key)
     const keyPath = keyPathOf(specPath)
     const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
-    const why = error.message.startsWith(`${specPath}: `) ? error.message.slice(specPath.length + 2) : error.message
+    const why = whyOf(error, spec)
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
     findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
+}
+
+function whyOf({ message, detail: { path } }: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {
+  if (path === 'name' && name.length > nameCharsMax)
+    return `with the stack's name it is called ${name}, which has ${name.length} characters, at most ${nameCharsMax}; deploy under a shorter stack name, or shorten the service's name`
+  return message.startsWith(`${path}: `) ? message.slice(path.length + 2) : message
 }
 
 function refusalOf(spec: ServiceSpec): SkeinError<'ERR_SKEIN_INVALID_SPEC'> | undefined {

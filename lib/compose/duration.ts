@@ -1,9 +1,18 @@
-const msPerUnit: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
-const part = /(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g
-const whole = /^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+$/
+const msPerUnit: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  μs: 1e-3,
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+}
+const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
+const whole = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/
 
 /**
- * Parses a Compose duration (`1m30s`, `500ms`, `0`) into milliseconds, or returns undefined if it is invalid. Fractions of a
+ * Parses a Compose duration (`1m30s`, `500ms`, `.5s`, `0`) into milliseconds, or returns undefined if it is invalid. Fractions of a
  * millisecond are rounded up, so that a short delay does not become zero.
  */
 export function parseDurationMs(text: string): number | undefined {

@@ -1,7 +1,7 @@
 /** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
 
 import { type DecodedText, encodingRemedy } from './decode-text.js'
-import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './interpolate.js'
+import { type Environment, interpolate, type LookUp, Refusal, tooLongWords, valueIn } from './interpolate.js'
 
 export interface EnvFile {
   readonly vars: Readonly<Record<string, string>>
@@ -76,7 +76,12 @@ export function readEnvText({ text: given, damaged }: DecodedText, env: Environm
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
   const outside: LookUp = typeof env === 'function' ? env : (name) => valueIn(env, name)
-  const lookUp: LookUp = (name) => outside(name) ?? variables.get(name)?.value
+  const earlier: LookUp = (name) => {
+    const found = variables.get(name)
+    if (found?.problem === tooLongWords) throw new Refusal(tooLongWords)
+    return found?.value
+  }
+  const lookUp: LookUp = (name) => outside(name) ?? earlier(name)
   let line = 1
   for (let at = 0; at < text.length; ) {
     const found = assignmentAt(text, at, line)

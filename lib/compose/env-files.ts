@@ -1,5 +1,6 @@
 /** `env_file:` of a service: one path, a list of them, or of maps with `path`, `required` and `format`. */
 import { basename, resolve } from 'node:path'
+import { valueBytes } from './budget.js'
 import { type EnvText, readEnvText, readRawEnvText } from './env-file.js'
 import { type Field, readFlag, readMap, readText } from './fields.js'
 import { knownNowhere } from './keys.js'
@@ -61,6 +62,7 @@ function readEnvFile(
   const content = contents.get(resolve(dir, file))
   if (content === undefined) return []
   if (!('text' in content)) return content.isAbsent && !isRequired ? [] : refuse(`${resolve(dir, file)} ${content.why}`)
+  findings.budget.spend(content.text.length, at)
   const lookUp = (name: string): string | undefined => variables.lookUp(name) ?? before.get(name)?.value.text
   const found = isRaw ? readRawEnvText(content, lookUp) : readEnvText(content, lookUp)
   return entriesOf(found, basename(file), at, findings)
@@ -74,8 +76,10 @@ function entriesOf(
   findings: Reading['findings'],
 ): readonly Variable[] {
   const { path, line } = at
+  findings.budget.spend(valueBytes * unreadable.length, at)
   for (const each of unreadable) findings.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
   return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset }) => {
+    findings.budget.spend(valueBytes + (value?.length ?? 0), at)
     if (problem !== undefined) findings.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
     for (const each of unset) {
       const why = `${file}:${lineThere}: ${name}: the variable ${each} is not set; the empty text was used`

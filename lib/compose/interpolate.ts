@@ -20,6 +20,9 @@ type Part = string | { readonly name: string; readonly operator: Operator | unde
 const nameForm = /[A-Za-z_][A-Za-z0-9_]*/y
 const operatorForm = /:?[-?+]/y
 const depthMax = 32
+/** Variables that name each other twice double in each line. No value of a spec or config can be this long. */
+const charsMax = 4 * 1024 * 1024
+export const tooLongWords = `with its variables the value is longer than ${charsMax} characters`
 
 /**
  * Replaces `$A ${A} ${A:-x} ${A-x} ${A:?e} ${A?e} ${A:+x} ${A+x}`, nested up to 32 deep. `$$` is a dollar sign, and so is a `$` that
@@ -99,7 +102,10 @@ function isClosedLater(text: string, from: number, count: number): boolean {
 
 function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): string {
   let text = ''
-  for (const part of parts) text += typeof part === 'string' ? part : textOf(part, lookUp, unset)
+  for (const part of parts) {
+    text += typeof part === 'string' ? part : textOf(part, lookUp, unset)
+    if (text.length > charsMax) throw new Refusal(tooLongWords)
+  }
   return text
 }
 

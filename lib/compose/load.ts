@@ -64,6 +64,7 @@ export interface Stack {
 
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
 const sizeBytesMax = 1_048_576
+const problemsShownMax = 200
 const standardInput = '-'
 /** Paths of pipes and devices, as `/dev/stdin` and those of `<(…)`. */
 const deviceForm = /^\/(?:dev|proc)\//
@@ -246,9 +247,10 @@ async function readText(file: string, cwd: string, read: ReadFile): Promise<stri
 
 function refusal(files: readonly string[], problems: readonly Note[], lines: LineBook): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const sorted = [...problems].sort((a, b) => a.line - b.line).map((note) => ({ ...note, ...lines.placeOf(note.line) }))
-  const words = sorted.map(({ file, path, line, why }) =>
-    visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
-  )
+  const words = sorted
+    .slice(0, problemsShownMax)
+    .map(({ file, path, line, why }) => visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`))
+  if (sorted.length > words.length) words.push(`  and ${sorted.length - words.length} more`)
   const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`
   const { file, path, line } = sorted[0] as Note & { readonly file: string }
   const detail = path === '' ? { file, line } : { file, path, line }

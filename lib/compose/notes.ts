@@ -1,4 +1,5 @@
 import type { Route } from '../model/http-route.js'
+import { Budget } from './budget.js'
 
 /** A message about one location in a stack file. */
 export interface Note {
@@ -26,10 +27,11 @@ export interface Findings {
   readonly notHonoured: Note[]
   /** Valid but possibly surprising input. */
   readonly warnings: Note[]
+  readonly budget: Budget
 }
 
 export function noFindings(): Findings {
-  return { problems: [], notHonoured: [], warnings: [] }
+  return { problems: [], notHonoured: [], warnings: [], budget: new Budget() }
 }
 
 export function pathTo(parent: string, key: string | number): string {

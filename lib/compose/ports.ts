@@ -1,6 +1,7 @@
 /** Reads `ports:` of a service. */
 import type { Port } from '../model/port.js'
 import { parsePorts } from '../model/short-ports.js'
+import { valueBytes } from './budget.js'
 import { askModel } from './check-spec.js'
 import { type Field, readCount, wrong } from './fields.js'
 import { knownPortKeys } from './keys.js'
@@ -38,7 +39,12 @@ export function readProcessPorts(field: Field, findings: Findings): readonly Por
 
 function readPort(field: Field, findings: Findings): readonly Port[] | undefined {
   const { source } = field
-  if (source.kind === 'scalar') return askModel(field, () => parsePorts(source.text, ''), findings)
+  if (source.kind === 'scalar') {
+    const ports = askModel(field, () => parsePorts(source.text, ''), findings)
+    // A port becomes a map of up to four values.
+    findings.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
+    return ports
+  }
   const { host_ip: address, 'x-skein-balance': balance, ...rest } = readKeys(field, findings)
   return [{ ...rest, ...defined({ address, balance }) }]
 }

@@ -1,6 +1,6 @@
 /** Prints the merged source of a stack as one stack file, which deploys the same from the first file's directory. */
 import { relative, resolve } from 'node:path'
-import { stringify } from 'yaml'
+import { Scalar, stringify } from 'yaml'
 import type { LineBook } from './line-book.js'
 import type { Source, SourceMap, SourceScalar } from './source.js'
 
@@ -18,12 +18,23 @@ export function printStack(root: SourceMap, lines: LineBook): string {
     const value =
       source.kind === 'list'
         ? source.items.map((item) => plain(item, keys, depth + 1))
-        : new Map(source.entries.map(({ key, value }) => [key, plain(value, `${keys}/${key}`, depth + 1)]))
+        : new Map(source.entries.map(({ key, value }) => [safely(key), plain(value, `${keys}/${key}`, depth + 1)]))
     done.set(source, value)
     return value
   }
   const entries = root.entries.filter(({ key }) => !key.startsWith('x-'))
-  return stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1' })
+  const text = stringify(plain({ ...root, entries }, '', 0), { lineWidth: 0, compat: 'yaml-1.1', doubleQuotedAsJSON: true })
+  // JSON leaves these characters as they are. `safely` has put each of them between double quotes.
+  return text.replace(/[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}]/gu, (each) => {
+    const hex = (each.codePointAt(0) as number).toString(16)
+    return hex.length > 4 ? `\\U${hex.padStart(8, '0')}` : `\\u${hex.padStart(4, '0')}`
+  })
+}
+
+/** Quotes a text that a block of YAML or a terminal would change: one with invisible characters, or with spaces at a line's edge. */
+function safely(text: string): unknown {
+  if (!/[^\P{Cc}\n]|[\p{Cf}\p{Zl}\p{Zp}]|^\s|[^\S\n](?:\n|$)/u.test(text)) return text
+  return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE })
 }
 
 function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineBook): unknown {
@@ -32,5 +43,5 @@ function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: Line
   const isRelative = pathKeys.test(keys) ? !/^[/~]|:/.test(text) : mountKeys.test(keys) && text.startsWith('.')
   const [dir, base] = [lines.dirOf(line), lines.dirOf(1)]
   const moved = isRelative && dir !== base ? text.replace(/^[^:]*/, (path) => `./${relative(base, resolve(dir, path))}`) : text
-  return moved.replaceAll('$', () => '$$')
+  return safely(moved.replaceAll('$', () => '$$'))
 }

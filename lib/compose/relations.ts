@@ -1,6 +1,7 @@
 /** What the services of a stack say about each other: `depends_on` and `links`. */
 import { dependencyConditions, dependencyCycle, resolveDependency } from '../model/order.js'
 import type { ServiceSpec } from '../model/service.js'
+import { valueBytes } from './budget.js'
 import { type Field, readFlag, wrong } from './fields.js'
 import { knownDependencyKeys } from './keys.js'
 import { asMap } from './merge.js'
@@ -63,6 +64,7 @@ export function withRelations<Service extends Related>(
         dependsOn.push({ service: other.name, condition, ...(!isRequired && { required: false }) })
         other.isAwaited ||= condition === 'service_completed_successfully'
       } else if (isRequired) {
+        findings.budget.spend(valueBytes * byKey.size, at)
         const meant = nearest(key, [...byKey.keys()])
         report(
           at,

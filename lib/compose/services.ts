@@ -1,5 +1,6 @@
 /** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
 import { dirname, resolve } from 'node:path'
+import { valueBytes, wholeBytesOf } from './budget.js'
 import type { Content, Contents } from './contents.js'
 import { encodingRemedy } from './decode-text.js'
 import { readEnvFiles } from './env-files.js'
@@ -69,7 +70,9 @@ export class ServiceFiles {
     if (extending === undefined) return own
     const at = { path: pathTo(field.path, 'extends'), line: extending.line, source: extending.value }
     const base = this.#baseOf(at, origin, depth)
-    return base === undefined ? own : mergeServices(key, base, own)
+    if (base === undefined) return own
+    this.#reading.findings.budget.spend(wholeBytesOf(base), at)
+    return mergeServices(key, base, own)
   }
 
   /** `extends: NAME`, or a map of `service` and `file`. */
@@ -91,7 +94,10 @@ export class ServiceFiles {
     const fileName = file && readText(file, findings)
     if (name === undefined || (file !== undefined && fileName === undefined)) return undefined
     const from = file === undefined ? origin : this.#otherFile(resolve(origin.dir, fileName ?? ''), file)
+    // Each search passes the other services, and so does the search for a similar name.
+    const serviceCount = from?.services?.kind === 'map' ? from.services.entries.length : 0
     const found = from?.services && entryOf(from.services, name)
+    findings.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)
     const refuse = (why: string): undefined => {
       findings.problems.push({ path: at.path, line: at.line, why })
     }
@@ -141,6 +147,7 @@ export class ServiceFiles {
     for (const entry of own?.entries ?? []) {
       const at = { path: pathTo(pathTo(field.path, 'environment'), entry.key), line: entry.line }
       const value = isNothing(entry.value) ? scalar(variables.valueOf(entry.key, at, findings), entry.line) : entry.value
+      if (value !== entry.value) findings.budget.spend(wholeBytesOf(value), at)
       entries.set(entry.key, { ...entry, value })
     }
     if (given === undefined && entries.size === 0) return { ...field.source, entries: rest }

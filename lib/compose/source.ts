@@ -1,5 +1,6 @@
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml'
 import { messageOf } from '../base/errors.js'
+import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
 import { type Findings, pathTo } from './notes.js'
 import type { Variables } from './variables.js'
 
@@ -35,7 +36,8 @@ export interface SourceScalar {
   readonly text: string
 }
 
-const depthMax = 64
+/** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
+const characterBytes = 16
 
 const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
 
@@ -60,6 +62,7 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
  * @param linesBefore Added to every line number (see `LineBook`).
  */
 export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
+  findings.budget.spend(characterBytes * (text.length + 256), { path: '', line: linesBefore + 1 })
   const before = findings.problems.length
   const lines = new LineCounter()
   let document: Document.Parsed
@@ -105,7 +108,9 @@ class Reader {
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source)
       // An anchor is known once its node has been read, so a node cannot contain itself.
-      return target ?? this.#refuse(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
+      if (target === undefined) return this.#refuse(path, line, `*${node.source} refers to no anchor above it`) ?? nothing
+      if (depthOf(target) <= depthMax) return target
+      throw new OverBudget({ path, line }, `with *${node.source} the value is nested more than ${depthMax} deep`)
     }
     const source = this.#readOwn(node, path, depth, line) ?? nothing
     if ('anchor' in node && typeof node.anchor === 'string') this.#anchors.set(node.anchor, source)
@@ -133,7 +138,7 @@ class Reader {
     mapLine: number,
   ): readonly SourceEntry[] {
     const own = new Map<string, SourceEntry>()
-    const merged: SourceEntry[] = []
+    const merged: (readonly SourceEntry[])[] = []
     for (const { key: keyNode, value: valueNode } of pairs) {
       const key =
         isScalar(keyNode) && (typeof keyNode.value === 'string' || typeof keyNode.value === 'number') ? keyNode : undefined
@@ -147,11 +152,11 @@ class Reader {
       const value = this.read(valueNode as Node | null, pathTo(path, name), depth + 1, line)
       const entry = { key: name, line, value, ...(merge !== undefined && { merge }) }
       const first = own.get(name)
-      if (name === '<<') merged.push(...this.#mergedEntries(entry.value, path, line))
+      if (name === '<<') merged.push(this.#mergedEntries(entry.value, path, line))
       else if (first === undefined) own.set(name, entry)
       else this.#refuse(pathTo(path, name), line, `the key appears twice, first on line ${first.line}; keep one`)
     }
-    for (const entry of merged) if (!own.has(entry.key)) own.set(entry.key, entry)
+    for (const entry of merged.flat()) if (!own.has(entry.key)) own.set(entry.key, entry)
     return [...own.values()]
   }
 
@@ -159,9 +164,9 @@ class Reader {
   #mergedEntries(value: Source, path: string, line: number): readonly SourceEntry[] {
     const maps = value.kind === 'list' ? value.items : [value]
     return maps.flatMap((map) => {
-      if (map.kind === 'map') return map.entries
-      this.#refuse(pathTo(path, '<<'), line, 'merges maps only')
-      return []
+      if (map.kind !== 'map') return this.#refuse(pathTo(path, '<<'), line, 'merges maps only') ?? []
+      this.#findings.budget.spend(characterBytes * map.entries.length, { path, line })
+      return map.entries
     })
   }
 
@@ -175,10 +180,10 @@ class Reader {
 export function interpolateSource(root: Source, variables: Variables, findings: Findings): Source {
   const done = new Map<Source, Source>() // an anchor is one object however often it is used: replaced once, reported once
   const visit = (source: Source, path: string): Source => {
-    const before = done.get(source)
-    if (before !== undefined) return before
-    const after = replace(source, path)
+    const after = done.get(source) ?? replace(source, path)
     done.set(source, after)
+    // A printed stack repeats a text wherever an alias names it, at any depth.
+    if (after.kind === 'scalar') findings.budget.spend(after.text.length, { path, line: after.line })
     return after
   }
   const replace = (source: Source, path: string): Source => {
@@ -194,7 +199,21 @@ export function interpolateSource(root: Source, variables: Variables, findings: 
     const text = variables.fillIn(source.value, { path, line: source.line }, findings)
     return text === undefined ? source : { ...source, value: text, text }
   }
-  return visit(root, '')
+  const whole = visit(root, '')
+  pay(whole, findings)
+  return whole
+}
+
+/** Pays for the written-out size of each service or other definition. Nothing reads the values of top-level `x-` keys. */
+function pay(root: Source, { budget }: Findings): void {
+  if (root.kind !== 'map') return
+  for (const { key, line, value } of root.entries) {
+    if (key.startsWith('x-')) continue
+    if (value.kind !== 'map') budget.spend(readBytesOf(value), { path: key, line })
+    else
+      for (const each of value.entries)
+        budget.spend(valueBytes + readBytesOf(each.value), { path: pathTo(key, each.key), line: each.line })
+  }
 }
 
 export function entryOf(source: Source, key: string): SourceEntry | undefined {

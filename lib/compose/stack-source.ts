@@ -1,10 +1,11 @@
 /** Combines the files of a stack into one source, with `include`, `extends` and `env_file` resolved. */
-import { dirname, resolve } from 'node:path'
+import { basename, dirname, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { depthMax, valueBytes, wholeBytesOf } from './budget.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import { knownNowhere } from './keys.js'
-import { mergeStacks, withoutResets } from './merge.js'
-import { pathTo } from './notes.js'
+import { mergeServices, mergeStacks, withoutResets } from './merge.js'
+import { type Place, pathTo, refuse } from './notes.js'
 import { oneOrListOf } from './readers.js'
 import { type Reading, ServiceFiles, textOf } from './services.js'
 import { entryOf, interpolateSource, isNothing, parseSource, type Source, type SourceEntry, type SourceMap } from './source.js'
@@ -44,6 +45,8 @@ export function readSources(
       return undefined
     }
     const complete = withIncluded(services.complete(source, dir), dir, reading, includedBy)
+    const later = merged && entryOf(complete, 'services')
+    if (later !== undefined) findings.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
     merged = merged === undefined ? complete : mergeStacks(merged, complete)
   }
   if (isBroken) return undefined
@@ -51,27 +54,37 @@ export function readSources(
   return merged && withoutResets(merged)
 }
 
-/** Adds the definitions of the files under `include`, each read in its own directory. Conflicting definitions are errors. */
+/** Adds the definitions of the files under `include`, each read in its own directory. The including file overrides them. */
 function withIncluded(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap {
   const include = entryOf(root, 'include')
   if (include === undefined) return root
-  let whole: SourceMap = { ...root, entries: root.entries.filter(({ key }) => key !== 'include') }
-  if (isNothing(include.value)) return whole
+  const own: SourceMap = { ...root, entries: root.entries.filter(({ key }) => key !== 'include') }
+  if (isNothing(include.value)) return own
+  let all: SourceMap = { ...root, entries: [] }
   const items = include.value.kind === 'list' ? include.value.items : [include.value]
   for (const [index, source] of items.entries()) {
     const at = { path: pathTo('include', index), line: source.line, source }
     const included = readIncluded(at, dir, reading, includedBy)
-    if (included !== undefined) whole = joined(whole, included, at, reading)
+    if (included === undefined) continue
+    all = joined(all, included, at, reading, (path, first) => {
+      refuse(
+        at,
+        `${path} is defined differently there and in an earlier included file; give one of them another name`,
+        reading.findings,
+      )
+      return first
+    })
   }
-  return whole
+  return joined(own, all, { path: 'include', line: include.line }, reading, (path, over, base) =>
+    over.merge !== undefined
+      ? over
+      : { ...over, value: isNothing(over.value) ? base.value : mergeServices(path, base.value, over.value) },
+  )
 }
 
 /** A path, or a map of `path`, `project_directory` and `env_file`. */
 function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
   const { findings, contents, variables } = reading
-  const refuse = (why: string): undefined => {
-    findings.problems.push({ path: at.path, line: at.line, why })
-  }
   let paths: readonly string[] = []
   let givenDir: string | undefined
   let envFiles: readonly string[] = []
@@ -90,15 +103,21 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   else paths = [readText(at, findings) ?? '']
   const files = paths.filter((path) => path !== '').map((path) => resolve(dir, path))
   const [first] = files
-  if (first === undefined) return at.source.kind === 'map' ? refuse('missing `path`, the file to include') : undefined
-  if (files.some((file) => includedBy.includes(file))) return refuse('files include each other in a circle')
+  if (first === undefined)
+    return at.source.kind === 'map' ? refuse(at, 'missing `path`, the file to include', findings) : undefined
+  const again = files.find((file) => includedBy.includes(file))
+  if (again !== undefined) {
+    const circle = [...includedBy.slice(includedBy.indexOf(again)), again].map((file) => basename(file))
+    return refuse(at, `files include each other in a circle: ${circle.join(' → ')}; remove one of these includes`, findings)
+  }
+  if (includedBy.length >= depthMax) return refuse(at, `files include each other more than ${depthMax} deep`, findings)
   const ownDir = givenDir === undefined ? dirname(first) : resolve(dir, givenDir)
   const texts: StackText[] = []
   for (const file of files) {
     const content = contents.get(file)
     const text = content && textOf(content)
     if (typeof text === 'string') texts.push({ file, text })
-    else if (text !== undefined) return refuse(`${file} ${text.why}`)
+    else if (text !== undefined) return refuse(at, `${file} ${text.why}`, findings)
   }
   if (texts.length < files.length) return undefined // some files are not loaded yet
   const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))
@@ -112,23 +131,29 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
 
 const joinedKeys = ['services', 'networks', 'volumes', 'secrets', 'configs']
 
-function joined(root: SourceMap, included: SourceMap, at: Field, { findings }: Reading): SourceMap {
+/** Adds the definitions of `included` to `root`. `settle` decides if the two define a name differently. */
+function joined(
+  root: SourceMap,
+  included: SourceMap,
+  at: Place,
+  { findings }: Reading,
+  settle: (path: string, own: SourceEntry, other: SourceEntry) => SourceEntry,
+): SourceMap {
   const entries = new Map(root.entries.map((entry) => [entry.key, entry]))
   for (const key of joinedKeys) {
     const more = entryOf(included, key)
     if (more?.value.kind !== 'map') continue
     const given = entries.get(key)
-    const own = given?.value.kind === 'map' ? given.value.entries : []
-    const added: SourceEntry[] = []
+    const byName = new Map((given?.value.kind === 'map' ? given.value.entries : []).map((entry) => [entry.key, entry]))
+    findings.budget.spend((valueBytes / 8) * byName.size, at)
     for (const entry of more.value.entries) {
-      const before = own.find((each) => each.key === entry.key)
-      if (before === undefined) added.push(entry)
-      else if (!isDeepStrictEqual(plain(before.value), plain(entry.value))) {
-        const why = `${pathTo(key, entry.key)} is defined differently there and in this file; give one of them another name`
-        findings.problems.push({ path: at.path, line: at.line, why })
-      }
+      const own = byName.get(entry.key)
+      if (own !== undefined) findings.budget.spend(wholeBytesOf(own.value) + wholeBytesOf(entry.value), at)
+      if (own === undefined) byName.set(entry.key, entry)
+      else if (!isDeepStrictEqual(plain(own.value), plain(entry.value)))
+        byName.set(entry.key, settle(pathTo(key, entry.key), own, entry))
     }
-    entries.set(key, { key, line: more.line, ...given, value: { kind: 'map', line: more.line, entries: [...own, ...added] } })
+    entries.set(key, { key, line: more.line, ...given, value: { kind: 'map', line: more.line, entries: [...byName.values()] } })
   }
   return { ...root, entries: [...entries.values()] }
 }

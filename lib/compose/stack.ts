@@ -1,5 +1,6 @@
 import { basename } from 'node:path'
 import type { ServiceSpec } from '../model/service.js'
+import { OverBudget } from './budget.js'
 import type { StackBuild } from './build.js'
 import { checkSpec } from './check-spec.js'
 import { Contents } from './contents.js'
@@ -41,7 +42,7 @@ export interface ParsedStack {
 export function parseStack(
   text: string,
   { stack, dir, env }: ServiceContext,
-): Omit<ParsedStack, 'name' | 'source' | 'leftOut' | 'lines'> {
+): Omit<ParsedStack, 'name' | 'source' | 'leftOut' | 'lines' | 'findings'> & { readonly findings: Omit<Findings, 'budget'> } {
   const contents = new Contents()
   const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
     stack,
@@ -52,28 +53,40 @@ export function parseStack(
   })
   for (const path of contents.wanted)
     findings.problems.push({ path: '', line: 1, why: `refers to ${path}; read it with loadStack` })
-  return { services, builds, secrets, configs, networks, findings }
+  const { budget: _, ...notes } = findings
+  return { services, builds, secrets, configs, networks, findings: notes }
 }
 
 /** Reads the files of a stack. Pure. The result is incomplete while `contents.wanted` is not empty. */
 export function readStack(texts: readonly StackText[], given: StackContext): ParsedStack {
-  const { dir, home, variables, contents } = given
-  const findings = noFindings()
-  const lines = new LineBook()
-  const source = readSources(texts, dir, { variables, contents, findings, lines })
-  const stack = given.stack ?? defaultName(source, given, findings)
-  let parsed: ParsedStack = {
-    name: stack,
-    source,
+  const unread: ParsedStack = {
+    name: given.stack ?? 'stack',
+    source: undefined,
     services: [],
     builds: [],
     secrets: [],
     configs: [],
     networks: [],
     leftOut: [],
-    findings,
-    lines,
+    findings: noFindings(),
+    lines: new LineBook(),
   }
+  try {
+    return readWithinBudget(texts, given, unread)
+  } catch (error) {
+    if (!(error instanceof OverBudget)) throw error
+    given.contents.wanted.clear()
+    return { ...unread, findings: { ...noFindings(), problems: [{ ...error.place, why: error.message }] } }
+  }
+}
+
+/** @throws {OverBudget} */
+function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
+  const { dir, home, variables, contents } = given
+  const { findings, lines } = unread
+  const source = readSources(texts, dir, { variables, contents, findings, lines })
+  const stack = given.stack ?? defaultName(source, given, findings)
+  let parsed: ParsedStack = { ...unread, name: stack, source }
   if (source === undefined) return parsed
   const base = { stack, home, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, findings)

@@ -179,7 +179,7 @@ function joinPath(path: string, key: string | number): string {
 
 function show(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 80 ? `${value.slice(0, 77)}...` : value)
-  if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : 'a list'
+  if (Array.isArray(value)) return value.length === 0 ? 'an empty list' : `a list of ${value.length}`
   if (typeof value === 'object' && value !== null) {
     return value.constructor?.name === 'Object' ? 'an object' : `a ${value.constructor?.name ?? 'bare object'}`
   }

@@ -9,16 +9,16 @@ const timing = { tickMs: 100, electionTicks: 10 }
 const leader = await startPeer(t, { name: 'a', dir: freshDir(t), timing })
 const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })
 
-await t.test('an app that makes more calls than a link takes, and repeats refused calls at once, keeps its lock', async (t) => {
-  const lock = await worker.locks.acquire('held', { leaseMs: 5_000 })
-  const [endMs, codes] = [performance.now() + 6_000, new Set<string>()]
-  const loop = async () => {
-    while (performance.now() < endMs) await worker.nodes.get('w').catch(({ code }) => codes.add(code))
-  }
-  await Promise.all(Array.from({ length: 1_200 }, loop))
+await t.test('an app that fills its link, and repeats refused calls at once, keeps its lock and gets another', async (t) => {
+  await using client = await connect(await leader.invite('worker'))
+  await using lock = await client.locks.acquire('held', { leaseMs: 4_000 })
+  await Promise.all(Array.from({ length: 1_024 }, () => client.watch()[Symbol.asyncIterator]().next()))
+  const [endMs, codes] = [performance.now() + 5_000, new Set<string>()]
+  while (performance.now() < endMs) await client.kv.get('key').catch(({ code }) => codes.add(code))
   t.same([...codes], ['ERR_SKEIN_BUSY'])
   t.equal(lock.signal.reason, undefined)
-  await lock.release()
+  await using other = await client.locks.tryAcquire('other')
+  t.equal(other?.name, 'other')
 })
 
 await t.test('a burst of writes waits and is applied in order', async (t) => {

@@ -178,12 +178,13 @@ configs: {c: {file: c.conf}}`,
 t.test('an include that is wrong is named', async (t) => {
   const dir = t.testdir({
     'other.yml': 'services: {web: {command: y}}\n',
+    'third.yml': 'services: {web: {command: z}}\n',
     'self.yml': 'include: [self.yml, self.yml]\nservices: {a: {command: x}}\n',
     'bad.yml': 'services:\n  b: {comand: x}\n',
   })
   const cases: readonly (readonly [include: string, why: RegExp])[] = [
     ['none.yml', /include\[0\]: .*none\.yml cannot be read \(there is no such file\)/],
-    ['other.yml', /include\[0\]: services\.web is defined differently there and in this file/],
+    ['[other.yml, third.yml]', /include\[1\]: services\.web is defined differently there and in an earlier included file/],
     ['self.yml', /include each other in a circle/],
     ['bad.yml', /bad\.yml:2 {2}services\.b\.comand: unknown key/],
     ['[{env_file: a}]', /missing `path`/],
