@@ -1,4 +1,4 @@
-/** Peers as processes of the first release or of this build, on the same directories. */
+/** Peers as processes of an earlier release or of this build, on the same directories. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -10,12 +10,21 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { connect } from '../../lib/index.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
-const archive = join(root, '..', 'shared', 'releases', 'skein-0.1.0.tgz')
+const archives = { first: 'skein-0.1.0.tgz', second: 'skein-0.4.0.tgz', secondData: 'release-2-data.tgz' }
+const pathOf = (name: keyof typeof archives): string => join(root, '..', 'shared', 'releases', archives[name])
 
 /** Why the first release cannot be run here; false: it can. */
-export const withoutFirstRelease: string | false = existsSync(archive) ? false : 'the build of release 0.1.0 is not here'
+export const withoutFirstRelease: string | false = existsSync(pathOf('first')) ? false : 'the build of release 0.1.0 is not here'
+export const withoutSecondRelease: string | false =
+  existsSync(pathOf('second')) && existsSync(pathOf('secondData')) ? false : 'the build and data of release 0.4.0 are not here'
 
-export type Release = 'first' | 'this'
+export function unpack(name: keyof typeof archives, dir: string): void {
+  mkdirSync(dir)
+  const { status, stderr } = spawnSync('tar', ['xzf', pathOf(name), '-C', dir, '--strip-components=1'])
+  if (status !== 0) throw new Error(`tar: ${stderr.toString()}`)
+}
+
+export type Release = 'first' | 'second' | 'this'
 
 interface Ready {
   readonly id: string
@@ -37,16 +46,14 @@ export class ReleaseYard {
   readonly dir = mkdtempSync(join(tmpdir(), 'skein-releases-'))
   readonly #running = new Set<ChildProcess>()
 
-  constructor() {
-    mkdirSync(join(this.dir, 'first'))
-    const { status, stderr } = spawnSync('tar', ['xzf', archive, '-C', join(this.dir, 'first'), '--strip-components=1'])
-    if (status !== 0) throw new Error(`tar: ${stderr.toString()}`)
-    symlinkSync(join(root, 'node_modules'), join(this.dir, 'first', 'node_modules'))
+  constructor(earlier: Exclude<Release, 'this'> = 'first') {
+    unpack(earlier, join(this.dir, earlier))
+    symlinkSync(join(root, 'node_modules'), join(this.dir, earlier, 'node_modules'))
   }
 
   /** The command line of a release. */
   cli(release: Release): string {
-    return join(release === 'first' ? join(this.dir, 'first') : root, 'dist', 'npm', 'cli.js')
+    return join(release === 'this' ? root : join(this.dir, release), 'dist', 'npm', 'cli.js')
   }
 
   peerDir(name: string): string {

@@ -1,0 +1,87 @@
+// What release 0.4.0 stored opens, and its running cluster upgrades.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
+import { connect, restoreBackup } from '../../lib/index.js'
+import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
+import { eventually, freshDir, startPeer } from './support.js'
+
+t.setTimeout(300_000)
+const needs = { skip: withoutSecondRelease, timeout: 240_000 }
+
+for (const from of ['directory', 'backup'] as const) {
+  t.test(`the ${from} of 0.4.0 opens whole`, needs, async (t) => {
+    const data = join(freshDir(t), 'data')
+    unpack('secondData', data)
+    const dir = join(data, from === 'backup' ? 'restored' : 'm1')
+    if (from === 'backup') await restoreBackup(join(data, 'cluster.backup'), { dir, passphrase: 'release two backup' })
+    const peer = await startPeer(t, { dir, httpPort: 0, httpsPort: 0, publishAddress: '127.0.0.1' })
+    let keys = 0
+    for await (const _ of peer.kv.list('')) keys++
+    t.equal(keys, 3_002)
+    await eventually('the level rises', async () => (await peer.clusterStatus()).level === releaseLevel)
+    for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
+    t.match((await peer.services.list()).items, [
+      { name: 'agent', specVersion: 1 },
+      { name: 'report', specVersion: 1 },
+      { name: 'web', running: 2, spec: { task: { env: { WHO: 'two' } } } },
+    ])
+    t.match((await peer.configs.list()).items, [{ name: 'motd' }])
+    t.match((await peer.machines.list()).items, [{ name: 'ledger' }])
+    if (from === 'directory') t.match((await peer.duties.list()).items, [{ name: 'tick' }])
+    await using lock = await peer.locks.acquire('any')
+    t.ok(lock.fence > BigInt(JSON.parse(readFileSync(join(data, 'facts.json'), 'utf8')).fence))
+  })
+}
+
+t.test(
+  'a cluster of 0.4.0 upgrades peer by peer, and refuses a new field by name until the last manager is done',
+  needs,
+  async (t) => {
+    const yard = new ReleaseYard('second')
+    t.teardown(() => yard.close())
+    const flags = ['--no-docker', '--publish-address', '127.0.0.1']
+    const peers = new Map<string, ReleasePeer>([['m1', await yard.start('second', 'm1', '--invite', ...flags)]])
+    const { manager = '', worker = '' } = peers.get('m1')?.ready.invite ?? {}
+    for (const name of ['m2', 'm3', 'w1'])
+      peers.set(name, await yard.start('second', name, '--join', name === 'w1' ? worker : manager, ...flags))
+    const upgrade = async (name: string): Promise<void> => {
+      await peers.get(name)?.end('SIGTERM')
+      await yard.start('this', name, ...flags)
+    }
+    await using client = await connect(manager, { discover: true })
+    await eventually('three voters', async () => (await client.clusterStatus()).quorum.voters === 3)
+    const spec = {
+      name: 'web',
+      mode: { replicas: 2 },
+      task: { command: ['sleep', '1000'] },
+      placement: { constraints: ['node.role==worker'] },
+      update: { monitorMs: 100 },
+    }
+    await client.services.create(spec, { wait: true, deadlineMs: 60_000 })
+    const load = await writer(manager)
+    await using lock = await client.locks.acquire('held', { leaseMs: 30_000 })
+    for (const name of ['m1', 'm2']) await upgrade(name)
+    const newer = { ...spec, ports: [{ name: 'http' }], drainMs: 1_000 }
+    await t.rejects(
+      client.services.update('web', () => newer),
+      { message: /^drainMs(: unknown key| of web: .*level 5.*m3)/ },
+    )
+    await client.services.update('web', () => ({ ...spec, task: { command: ['sleep', '2000'] } }), {
+      wait: true,
+      deadlineMs: 60_000,
+    })
+    const running = async () =>
+      (await client.tasks.list()).items.filter(({ desired }) => desired === 'running').map(({ id }) => id)
+    const before = await running()
+    await upgrade('m3')
+    await eventually('the level rises', async () => (await client.clusterStatus()).level === releaseLevel)
+    t.strictSame(await running(), before, 'no task was replaced')
+    await upgrade('w1')
+    await client.services.update('web', () => newer, { wait: true, deadlineMs: 60_000 })
+    await load.stop()
+    t.strictSame(await load.missing(), [], 'every acknowledged write is there')
+    t.equal(lock.signal.reason, undefined)
+  },
+)
