@@ -322,7 +322,7 @@ const verbSchemas = {
   'tasks.why': byRef,
   ...imageSchemas,
   ...httpSchemas,
-  'images.pin': v.strictObject({ spec }),
+  'images.pin': v.strictObject({ spec, explain: v.exactOptional(v.literal(true)) }),
   'secrets.create': newPayload,
   'secrets.get': byRef,
   'secrets.matches': v.strictObject({ ref, data: bytes }),

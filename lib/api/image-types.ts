@@ -28,9 +28,10 @@ export interface BuiltImage {
 export interface Images {
   /**
    * Returns the spec as a deploy would store it now, with its tag resolved. Changes nothing.
+   * `onWarning` is called if the registry did not deliver, and a digest that the cluster has stands in.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the service exists, and the new tag cannot be resolved)
    */
-  pin(spec: ServiceSpec, o?: Call): Promise<ServiceSpec>
+  pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: (words: string) => void }): Promise<ServiceSpec>
   /**
    * Builds with the engine of the node that is asked, and pushes to the registry that `image` names.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED

@@ -1,11 +1,12 @@
 /** The parts of `Cluster` for images, registries and volumes. */
-import { SkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
 import { dockerHub } from '../model/image.js'
+import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from './call-options.js'
 import { type ControlCaller, type ControlVerbs, readParams, type Verb } from './control.js'
 import { passwordCharsMax } from './image-control.js'
-import type { BuildOptions, BuildSpec, BuiltImage } from './image-types.js'
+import type { BuildOptions, BuildSpec, BuiltImage, Images } from './image-types.js'
 import type { Call, Cluster } from './types.js'
 
 type Caller = <V extends Verb>(
@@ -20,7 +21,7 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
   return {
     images: {
       // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
-      pin: async (spec, o) => (spec.task?.image === undefined ? spec : await call('images.pin', { spec }, o)),
+      pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
       build: (spec, o) => buildImage(call, spec, o),
     },
     registries: {
@@ -41,6 +42,17 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
       remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, ['force'])),
     },
   }
+}
+
+async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
+  const plain = () => call('images.pin', { spec }, o, ['onWarning'])
+  if (o?.onWarning === undefined) return await plain()
+  const { warning, ...pinned } = await call('images.pin', { spec, explain: true }, o, ['onWarning']).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
+    throw error
+  })
+  if (warning !== undefined) o.onWarning(warning)
+  return pinned
 }
 
 const buildKeys = [

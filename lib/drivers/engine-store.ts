@@ -42,8 +42,16 @@ export interface BuildOutput {
 
 /** method → [parameters, result]. */
 export interface EngineCalls {
-  /** Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. */
-  findImage: [{ readonly image: string }, { readonly id?: string; readonly digest?: string }]
+  /**
+   * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
+   * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
+   */
+  findImage: [{ readonly image: string }, { readonly id?: string; readonly digest?: string; readonly isUnproven?: boolean }]
+  /** Null if the registry accepts the login. */
+  checkLogin: [
+    { readonly registry: string; readonly credentials: Credentials },
+    { readonly type: 'denied' | 'unreachable'; readonly why: string } | null,
+  ]
   askRegistry: [{ readonly image: string; readonly credentials?: Credentials }, RegistryAnswer]
   /** Whether the engine's operator allows this registry without verified TLS. */
   isInsecure: [{ readonly registry: string }, boolean]
@@ -80,6 +88,8 @@ export interface EngineStore {
 export interface EngineStoreHost {
   /** The cluster's id. It marks the images and volumes that the cluster brings. */
   readonly cluster: string
+  /** The node's present name. */
+  nodeName?(): string
   credentials(image: string, signal: AbortSignal): Promise<Credentials | undefined>
   /** Reports that a pull has advanced. Never throws. */
   progress(image: string, words: string): void

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../base/errors.js'
-import { readImage } from '../model/image.js'
+import { readDockerfile } from '../model/dockerfile.js'
 import { invalid } from '../model/validate.js'
 import { IgnoreRules } from './dockerignore.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
@@ -18,7 +18,7 @@ export interface ContextSource {
 export interface BuildContext {
   /** The Dockerfile's path in the archive. */
   readonly dockerfile: string
-  /** The registries of the base images. */
+  /** The registries of the base images. The building node receives only the logins for these. */
   readonly registries: readonly string[]
   /** The tar archive, read from disk as it is consumed. */
   readonly pieces: AsyncIterable<Uint8Array>
@@ -43,7 +43,7 @@ export async function openContext({
   if (text === undefined) throw invalid('build.dockerfile', `${path} does not exist`, dockerfile)
   const ignored = (await readIfAny(`${path}.dockerignore`)) ?? (await readIfAny(join(context, '.dockerignore')))
   const pieces = inPieces(archive(context, text, new IgnoreRules(ignored ?? '')))
-  return { dockerfile: packedDockerfile, registries: registriesOf(text, args), pieces }
+  return { dockerfile: packedDockerfile, registries: readDockerfile(text, args).registries, pieces }
 }
 
 async function readIfAny(path: string): Promise<string | undefined> {
@@ -55,28 +55,10 @@ async function readIfAny(path: string): Promise<string | undefined> {
   }
 }
 
-/** Finds the images after `FROM` and `--from=`. The building node receives only the logins for their registries. */
-function registriesOf(dockerfile: string, args: Readonly<Record<string, string>>): readonly string[] {
-  const text = dockerfile.replace(/\\\r?\n/g, ' ')
-  const values = new Map(Object.entries(args))
-  const expand = (word: string): string =>
-    word.replace(/\$\{?(\w+)(?::-([^}]*))?\}?/g, (_whole, name: string, fallback?: string) => values.get(name) ?? fallback ?? '')
-  for (const [, name = '', value = ''] of text.matchAll(/^[ \t]*ARG\s+(\w+)=["']?([^\s"']*)/gim))
-    if (!values.has(name)) values.set(name, expand(value))
-  const stages = new Set(['scratch'])
-  const registries = new Set<string>()
-  for (const [, word = '', stage] of text.matchAll(/(?:^[ \t]*FROM\s+(?:--\S+\s+)*|--from=)(\S+)(?:[ \t]+AS\s+(\S+))?/gim)) {
-    const image = stages.has(word) || /^\d+$/.test(word) ? undefined : readImage(expand(word))
-    if (image !== undefined) registries.add(image.registry)
-    if (stage !== undefined) stages.add(stage)
-  }
-  return [...registries]
-}
-
 async function* archive(root: string, dockerfile: string, rules: IgnoreRules): AsyncGenerator<Buffer> {
   yield* entriesBelow(root, '', rules)
   yield* textEntry(packedDockerfile, dockerfile)
-  // The engine drops these two files from the context if the ignore file lists them, so `COPY .` does not see them.
+  // The classic builder drops these two files from the context if the ignore file lists them, so `COPY .` does not see them.
   yield* textEntry('.dockerignore', `.dockerignore\n${packedDockerfile}\n`)
   yield archiveEnd
 }
@@ -88,18 +70,20 @@ function textEntry(path: string, text: string): readonly Buffer[] {
 
 /** Links are packed as links and never followed. Sockets, pipes and devices are left out. */
 async function* entriesBelow(root: string, directory: string, rules: IgnoreRules): AsyncGenerator<Buffer> {
-  for (const name of (await readdir(join(root, directory))).sort()) {
+  const onDisk = (path: string): Buffer => Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, 'latin1')])
+  for (const name of (await readdir(onDisk(directory), 'latin1')).sort()) {
     const path = `${directory}${name}`
-    const isExcluded = path === '.dockerignore' || rules.excludes(path)
-    if (isExcluded && !rules.mayIncludeBelow(path)) continue
-    const file = join(root, path)
+    const readable = Buffer.from(path, 'latin1').toString()
+    const isExcluded = path === '.dockerignore' || rules.excludes(readable)
+    if (isExcluded && !rules.mayIncludeBelow(readable)) continue
+    const file = onDisk(path)
     const stats = await lstat(file)
     const entry = { path, mode: stats.mode, modifiedMs: stats.mtimeMs, sizeBytes: 0 }
     if (stats.isDirectory()) {
       if (!isExcluded) yield headerOf({ ...entry, type: 'directory' })
       yield* entriesBelow(root, `${path}/`, rules)
     } else if (!isExcluded && stats.isSymbolicLink()) {
-      yield headerOf({ ...entry, type: 'link', link: await readlink(file) })
+      yield headerOf({ ...entry, type: 'link', link: await readlink(file, 'latin1') })
     } else if (!isExcluded && stats.isFile()) {
       yield headerOf({ ...entry, type: 'file', sizeBytes: stats.size })
       yield* contentOf(file, stats.size)
@@ -107,11 +91,11 @@ async function* entriesBelow(root: string, directory: string, rules: IgnoreRules
   }
 }
 
-async function* contentOf(file: string, sizeBytes: number): AsyncGenerator<Buffer> {
+async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Buffer> {
   if (sizeBytes === 0) return
   const stream = createReadStream(file, { end: sizeBytes - 1 })
   yield* stream
-  if (stream.bytesRead < sizeBytes) throw invalid('build.context', `${file} changed while it was read; build again`, file)
+  if (stream.bytesRead < sizeBytes) throw invalid('build.context', `${String(file)} changed while it was read; build again`, String(file))
   yield paddingOf(sizeBytes)
 }
 

@@ -4,5 +4,5 @@
  * May import: base, model, drivers. Must never know: the tables, sessions, which node runs what.
  * @module
  */
+export { checkLogin, lookUpTag } from '../drivers/docker/registry-client.js'
 export { openContext } from './build-context.js'
-export { checkLogin, lookUpTag } from './registry-client.js'

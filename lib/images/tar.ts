@@ -1,6 +1,7 @@
 /** Writes the headers of a tar archive. Pure. @see POSIX.1-2001, the pax interchange format */
 
 export interface TarEntry {
+  /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
   readonly path: string
   readonly type: 'file' | 'directory' | 'link'
   readonly mode: number
@@ -31,6 +32,7 @@ export function headerOf(entry: TarEntry): Buffer {
       fits(link) ? '' : paxRecord('linkpath', link),
       sizeBytes <= fieldMax ? '' : paxRecord('size', String(sizeBytes)),
     ].join(''),
+    'latin1',
   )
   const header = block(entry, typeFlags[type])
   if (extended.length === 0) return header
@@ -41,7 +43,7 @@ export function headerOf(entry: TarEntry): Buffer {
 /** A record starts with its own length, which includes the digits of that length. */
 function paxRecord(key: string, value: string): string {
   const rest = ` ${key}=${value}\n`
-  const bytes = Buffer.byteLength(rest)
+  const bytes = rest.length
   return `${bytes + String(bytes + String(bytes).length).length}${rest}`
 }
 
@@ -51,9 +53,9 @@ function block({ path, mode, sizeBytes, modifiedMs, link = '' }: TarEntry, typeF
     Math.max(0, Math.min(value, fieldMax)).toString(8).padStart(digits, '0')
   const [owner, blankChecksum] = [octal(0, 7), ' '.repeat(8)]
   const numbers = [octal(mode & 0o7777, 7), owner, owner, octal(sizeBytes, 11), octal(Math.floor(modifiedMs / 1000), 11)]
-  bytes.write(path, 0, 100)
+  bytes.write(path, 0, 100, 'latin1')
   bytes.write(`${numbers.join('\0')}\0${blankChecksum}${typeFlag}`, 100)
-  bytes.write(link, 157, 100)
+  bytes.write(link, 157, 100, 'latin1')
   bytes.write('ustar\x0000', 257)
   const checksum = bytes.reduce((sum, byte) => sum + byte, 0)
   bytes.write(`${octal(checksum, 6)}\0`, 148)

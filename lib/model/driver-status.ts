@@ -2,6 +2,9 @@
 import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 
+/** Ends the trouble of a driver whose peer may not open the engine's socket. */
+export const closedSocketWords = 'refuses this user; add the user to the group docker'
+
 type Described = Pick<Node, 'description'>
 
 /** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import { limited } from '../../base/limited.js'
 import type { StackBuild } from '../../compose/build.js'
 import type { Stack } from '../../compose/load.js'
 import type { ServiceSpec } from '../../model/service.js'
@@ -28,18 +29,28 @@ export async function withImagesPinned(
   { services, builds }: Stack,
   current: readonly Service[],
 ): Promise<readonly ServiceSpec[]> {
-  const { images } = await session.cluster()
   const toBuild = new Set(
     services.filter((spec) => builds.some(({ service }) => service === spec.name)).map(({ task }) => task.image),
   )
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
-  const pinned: ServiceSpec[] = []
-  for (const spec of services) {
-    if (spec.task.image === undefined) pinned.push(spec)
-    else
-      pinned.push(toBuild.has(spec.task.image) ? withImageOf(running.get(spec.name), spec) : await images.pin(spec, session.call))
-  }
-  return pinned
+  const inTurn = limited(pinsAtOnceMax)
+  return await Promise.all(
+    services.map(async (spec) =>
+      spec.task.image !== undefined && toBuild.has(spec.task.image)
+        ? withImageOf(running.get(spec.name), spec)
+        : await inTurn(() => withImagePinned(session, spec)),
+    ),
+  )
+}
+
+/** A registry that does not answer delays each look-up by seconds. More at once would run into its rate limit. */
+const pinsAtOnceMax = 8
+
+/** Resolves the spec's tag, and says so if the registry did not deliver. */
+export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+  if (spec.task.image === undefined) return spec
+  const onWarning = (words: string): void => session.output.say(`warning: ${words}`)
+  return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
 }
 
 /** Builds the stack's images, and returns the stack that uses them. Several services may name the image that one of them builds. */

@@ -30,7 +30,10 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false
-  const store = new DockerStore(() => attached().engine)
+  const store = new DockerStore(
+    () => attached().engine,
+    () => attached().dir,
+  )
   // Without a peer, as in the contract suite, the driver owns its containers under a random id.
   const attached = (): DockerDriver => {
     driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
@@ -105,6 +108,10 @@ class DockerDriver {
 
   get engine(): Engine {
     return this.#engine
+  }
+
+  get dir(): string | undefined {
+    return this.#dir
   }
 
   status(): DriverStatus {

@@ -1,12 +1,13 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
 
-import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
+import { Agent, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { inspect } from 'node:util'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { closedSocketWords } from '../../model/driver-status.js'
 
 export { findEngineSocket } from './socket.js'
 
@@ -16,6 +17,19 @@ export interface EngineVersion {
   readonly Os?: string
   readonly Arch?: string
   readonly MinAPIVersion?: string
+  readonly Components?: readonly { readonly Name: string }[] | null
+}
+
+/** How the engine stores and fetches images. */
+export interface EngineSetup {
+  readonly DriverStatus?: readonly (readonly string[])[] | null
+  readonly HttpProxy?: string
+  readonly HttpsProxy?: string
+  readonly RegistryConfig?: {
+    readonly IndexConfigs?: Readonly<Record<string, { readonly Secure: boolean }>> | null
+    readonly InsecureRegistryCIDRs?: readonly string[] | null
+    readonly Mirrors?: readonly string[] | null
+  } | null
 }
 
 export interface EngineRequest {
@@ -43,11 +57,18 @@ const successes = { 101: true, 200: true, 201: true, 204: true, 304: true }
 
 /** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
-  const minorOf = (version: string): number => Number(/^1\.(\d+)$/.exec(version)?.[1] ?? 0)
   if (minorOf(ApiVersion) >= oldestMinor)
     return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
   const words = `the Docker engine is too old: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version' })
+}
+
+export function minorOf(api: string): number {
+  return Number(/^1\.(\d+)$/.exec(api)?.[1] ?? 0)
+}
+
+export function isPodman({ Components }: EngineVersion): boolean {
+  return (Components ?? []).some(({ Name }) => Name.startsWith('Podman'))
 }
 
 /** The HTTP status with which the engine refused a request. Undefined if it did not answer. */
@@ -82,7 +103,7 @@ export class Engine {
     const version = await this.read<EngineVersion>('/version', { timeoutMs })
     this.#api = negotiate(version)
     this.#version = version
-    return `Docker ${version.Version}, API ${this.#api}`
+    return `${isPodman(version) ? 'Podman' : 'Docker'} ${version.Version}, API ${this.#api}`
   }
 
   /** The answer to the last greeting. Asking again is costly, because the engine spawns processes for it. */
@@ -149,6 +170,24 @@ export class Engine {
     return this.#dial({ method: 'POST', isStream: true, hijack: true }, path, request)
   }
 
+  /** Turns a request without a body into a connection of another protocol. The caller destroys it. */
+  upgrade(path: string, protocol: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<Duplex> {
+    const options = { method: 'POST', socketPath: this.socket, path, headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol } }
+    return this.#within({ signal }, (overdue) => {
+      return new Promise((resolve, reject) => {
+        const request = httpRequest({ ...options, agent: this.#agent, signal: overdue }, (response) => {
+          const { statusCode } = response.resume()
+          reject(Object.assign(new Error(`the engine answers ${path} with HTTP ${statusCode}`), { statusCode }))
+        })
+        request.on('error', reject).end()
+        request.on('upgrade', (_response, socket, head) => {
+          socket.unshift(head)
+          resolve(socket)
+        })
+      })
+    })
+  }
+
   get isClosed(): boolean {
     return this.#isClosed
   }
@@ -205,7 +244,7 @@ export class Engine {
     const said = messageOf(cause).replace(/^\(HTTP code \d+\) unexpected - /, '')
     if (statusCode !== undefined) return Object.assign(new Error(said.trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
-    const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'
+    const problem = code === 'EACCES' ? closedSocketWords : 'is down; start it'
     const words = `the Docker engine at ${this.socket} ${problem}`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
   }

@@ -1,6 +1,6 @@
 import { type Engine, ignoring } from './engine.js'
-import { isForeign, isKept, isMark, type ListedImage, markOf, namesOf, namesToDelete, spellingOf } from './image-marks.js'
-import { inspectImage } from './image-requests.js'
+import { isForeign, isMark, KeepList, type ListedImage, markOf, marksOf, namesOf, namesToDelete, noteOf } from './image-marks.js'
+import { inspectImage, tagImage } from './image-requests.js'
 
 /** Marks the images that this cluster brings to an engine, and removes them when the leader no longer lists them. */
 export class ImageLedger {
@@ -19,7 +19,7 @@ export class ImageLedger {
   }
 
   hold(id: string, forMs: number): void {
-    this.#heldUntilMs.set(id, performance.now() + forMs)
+    this.#heldUntilMs.set(id, Math.max(this.#heldUntilMs.get(id) ?? 0, performance.now() + forMs))
   }
 
   /** Runs a pull, build or push of `name`, and marks the names that it added. An image that a user already had gets no mark. */
@@ -32,29 +32,30 @@ export class ImageLedger {
     const was = before.find(({ Id }) => Id === image.Id)
     if (was !== undefined && isForeign(was)) return result
     const known = was === undefined ? [] : namesOf(was)
-    for (const added of [name, ...namesOf(image).filter((each) => !isMark(each) && !known.includes(each))]) {
-      const [repo, tag] = markOf(this.#cluster(), image.Id, added).split(':')
-      await engine.call('POST', `/images/${image.Id}/tag`, { query: { repo, tag }, signal })
-    }
+    for (const added of [name, ...namesOf(image).filter((each) => !isMark(each) && !known.includes(each))])
+      await tagImage(engine, image.Id, markOf(this.#cluster(), image.Id, added), signal)
     return result
   }
 
   /** Resolves with false if an unneeded image has to stay for now. */
   prune(engine: Engine, keep: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const work = this.#pruning.then(() => this.#prune(engine, new Set(keep.map(spellingOf)), signal))
+    const work = this.#pruning.then(() => this.#prune(engine, new KeepList(keep), signal))
     this.#pruning = work.catch(() => undefined) // the caller gets the error
     return work
   }
 
-  async #prune(engine: Engine, keep: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
+  async #prune(engine: Engine, keep: KeepList, signal: AbortSignal): Promise<boolean> {
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
     for (const image of await engine.read<readonly ListedImage[]>('/images/json', { signal })) {
-      const names = namesToDelete(this.#cluster(), image)
+      const reason = keep.reasonFor(image)
+      if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
+        await tagImage(engine, image.Id, noteOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
+      if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
+      const names = reason === undefined ? namesToDelete(this.#cluster(), image) : []
       if (names.length === 0) continue
-      if (isKept(image, keep)) this.#heldUntilMs.delete(image.Id)
-      else if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
-      else for (const name of names) await engine.call('DELETE', `/images/${name}`, { signal }).catch(ignoring(404))
+      if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
+      else for (const name of names) await untag(engine, image.Id, name, signal)
     }
     return isDone
   }
@@ -63,4 +64,10 @@ export class ImageLedger {
 async function hasContainers(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
   const query = { all: true, filters: JSON.stringify({ ancestor: [id] }) }
   return (await engine.read<readonly unknown[]>('/containers/json', { query, signal })).length > 0
+}
+
+/** A build may have moved the name to another image since the images were listed. */
+async function untag(engine: Engine, id: string, name: string, signal: AbortSignal): Promise<void> {
+  if ((await inspectImage(engine, name, signal))?.Id === id)
+    await engine.call('DELETE', `/images/${name}`, { signal }).catch(ignoring(404))
 }

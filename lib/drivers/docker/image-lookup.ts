@@ -1,30 +1,46 @@
-/** Answers the leader's questions while it resolves a tag. */
+/** Answers the leader's questions about tags and logins. */
 
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
-import { parseImage, readImage } from '../../model/image.js'
+import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, readImage } from '../../model/image.js'
 import type { EngineCalls, RegistryAnswer } from '../engine-store.js'
-import type { Engine } from './engine.js'
-import { authHeader, failureOf, inspectImage } from './image-requests.js'
+import { type Engine, type EngineSetup, isPodman, statusOf } from './engine.js'
+import { noteOf } from './image-marks.js'
+import { authHeader, failureOf, inspectImage, serverOf } from './image-requests.js'
+import type { RegistryAccess } from './registry-client.js'
 
-export async function findImage(engine: Engine, image: string, signal: AbortSignal): Promise<EngineCalls['findImage'][1]> {
+export async function findImage(
+  engine: Engine,
+  cluster: string,
+  image: string,
+  signal: AbortSignal,
+): Promise<EngineCalls['findImage'][1]> {
   const { registry, repository } = parseImage(image)
   const found = await inspectImage(engine, image, signal)
   if (found === undefined) return {}
-  const digest = (found.RepoDigests ?? [])
-    .map(readImage)
-    .find((each) => each?.registry === registry && each.repository === repository)?.digest
-  return { id: found.Id, ...(digest !== undefined && { digest }) }
+  const { Id: id, RepoTags, RepoDigests } = found
+  const digest = (RepoDigests ?? []).map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
+  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return { id }
+  return { id, digest, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
 }
 
-/** The engine asks with its own certificates, mirrors and proxy, exactly as it would pull. */
+/**
+ * The node asks by HEAD, because the engine's own look-up counts against Docker Hub's limit of pulls, and Podman has none.
+ * The engine is asked where it knows better: with its proxy, its mirrors or its client certificates.
+ */
 export async function askRegistry(
   engine: Engine,
   { image, credentials }: EngineCalls['askRegistry'][0],
   signal: AbortSignal,
 ): Promise<RegistryAnswer> {
-  const headers = authHeader(parseImage(image).registry, credentials)
+  const reference = parseImage(image)
+  const { lookUpTag } = await import('./registry-client.js')
+  const access = await accessOf(engine, reference.registry, credentials, signal)
+  const own = access && (await lookUpTag(reference, access))
+  const isAnswered = own?.type !== 'unreachable' || /^HTTP (?:429|5)/.test(own.why)
+  if (own !== undefined && (isAnswered || isPodman(await engine.version(signal)))) return own
   try {
+    const headers = authHeader(reference.registry, credentials)
     const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
     return { type: 'found', digest: answer.Descriptor.digest }
   } catch (error) {
@@ -33,13 +49,41 @@ export async function askRegistry(
   }
 }
 
-interface RegistryConfig {
-  readonly IndexConfigs?: Readonly<Record<string, { readonly Secure: boolean }>>
-  readonly InsecureRegistryCIDRs?: readonly string[]
+/** The engine checks with its own certificates and proxy, and stores nothing. */
+export async function checkLogin(
+  engine: Engine,
+  { registry, credentials }: EngineCalls['checkLogin'][0],
+  signal: AbortSignal,
+): Promise<EngineCalls['checkLogin'][1]> {
+  try {
+    await engine.call('POST', '/auth', { body: { ...credentials, serveraddress: serverOf(registry) }, signal })
+    return null
+  } catch (error) {
+    const { type, why } = failureOf(error)
+    return { type: type === 'denied' || statusOf(error) === 401 ? 'denied' : 'unreachable', why }
+  }
+}
+
+/** How this node asks a registry itself. Undefined if the engine takes another way. */
+export async function accessOf(
+  engine: Engine,
+  registry: string,
+  credentials: Credentials | undefined,
+  signal: AbortSignal,
+): Promise<RegistryAccess | undefined> {
+  const setup = await engine.read<EngineSetup>('/info', { signal })
+  const isMirrored = registry === dockerHub && Boolean(setup.RegistryConfig?.Mirrors?.length)
+  const isProxied = Boolean(setup.HttpProxy || setup.HttpsProxy) && !isLoopbackRegistry(registry)
+  if ((isMirrored || isProxied) && !isPodman(await engine.version(signal))) return undefined
+  // A name that does not resolve fails again in the request, with its reason.
+  return { credentials, signal, isInsecure: await allowsInsecure(setup, registry).catch(() => false) }
 }
 
 export async function isInsecure(engine: Engine, registry: string, signal: AbortSignal): Promise<boolean> {
-  const { RegistryConfig: config } = await engine.read<{ RegistryConfig?: RegistryConfig }>('/info', { signal })
+  return await allowsInsecure(await engine.read<EngineSetup>('/info', { signal }), registry)
+}
+
+async function allowsInsecure({ RegistryConfig: config }: EngineSetup, registry: string): Promise<boolean> {
   const named = config?.IndexConfigs?.[registry]
   if (named !== undefined) return named.Secure === false
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4')

@@ -15,10 +15,29 @@ export interface ListedImage {
 const markPrefix = 'skein.invalid/'
 
 export function markOf(cluster: string, id: string, name: string): string {
-  return `${markPrefix}${cluster}:${createHash('sha256')
-    .update(`${id} ${spellingOf(name)}`)
-    .digest('hex')
-    .slice(0, 16)}`
+  return `${markPrefix}${cluster}:${hashOf(`${id} ${spellingOf(name)}`)}`
+}
+
+/**
+ * A mark that records a fact about an image, and makes none of its names the cluster's.
+ * - `built`, `pushed`: the result of a build under `name`
+ * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
+ */
+export function noteOf(cluster: string, fact: 'built' | 'pushed' | 'held', id: string, name = id): string {
+  return `${markPrefix}${cluster}:${fact}-${hashOf(`${id} ${spellingOf(name)}`)}`
+}
+
+/** The name of an image's variant for another platform. The classic store has room for only one image under a digest. */
+export function variantName(cluster: string, name: string, platform: string): string {
+  return `${markPrefix}${cluster}:${variantTag(spellingOf(name))}${hashOf(platform)}`
+}
+
+function variantTag(spelling: string): string {
+  return `variant-${hashOf(spelling)}-`
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
 /** Normalizes a reference. An image id stays as it is. */
@@ -30,12 +49,32 @@ export function spellingOf(name: string): string {
 /** True for a named image that no cluster brought. */
 export function isForeign(image: ListedImage): boolean {
   const names = namesOf(image)
-  return names.length > 0 && !names.some(isMark)
+  return names.length > 0 && !names.some((name) => isMark(name) && /:[0-9a-f]{16}$/.test(name))
 }
 
-/** @param keep Ids and normalized references. */
-export function isKept(image: ListedImage, keep: ReadonlySet<string>): boolean {
-  return keep.has(image.Id) || namesOf(image).some((name) => keep.has(spellingOf(name)))
+/** The images that the leader's list of references and ids asks for. */
+export class KeepList {
+  readonly #names: ReadonlySet<string>
+  readonly #digests: ReadonlySet<string>
+  readonly #variants: ReadonlySet<string>
+
+  constructor(keep: readonly string[]) {
+    this.#names = new Set(keep.map(spellingOf))
+    const pinned = [...this.#names].filter((name) => name.includes('@'))
+    this.#digests = new Set(pinned.map((name) => name.replace(/.*@/, '')))
+    this.#variants = new Set(pinned.map(variantTag))
+  }
+
+  /** `tag` is the weakest reason, because the next build may move the tag to another image. */
+  reasonFor(image: ListedImage): 'id' | 'digest' | 'tag' | undefined {
+    if (this.#names.has(image.Id)) return 'id'
+    const names = namesOf(image)
+    const listed = names.filter((name) => this.#names.has(spellingOf(name)))
+    // In containerd's store the id is the digest, and the engine lists the digest under only some of the image's names.
+    if (this.#digests.has(image.Id) || listed.some((name) => name.includes('@'))) return 'digest'
+    if (names.some((name) => isMark(name) && this.#variants.has(/variant-\w+-/.exec(name)?.[0] ?? ''))) return 'digest'
+    return listed.length > 0 ? 'tag' : undefined
+  }
 }
 
 /**
@@ -44,11 +83,15 @@ export function isKept(image: ListedImage, keep: ReadonlySet<string>): boolean {
  */
 export function namesToDelete(cluster: string, image: ListedImage): readonly string[] {
   const tags = image.RepoTags ?? []
-  const marks = tags.filter((name) => name.startsWith(`${markPrefix}${cluster}:`))
+  const marks = marksOf(cluster, image)
   if (marks.length === 0) return []
   const isOurs = (name: string): boolean => marks.includes(name) || marks.includes(markOf(cluster, image.Id, name))
   if (!tags.every(isOurs)) return marks
-  return [...namesOf(image).filter((name) => !isMark(name) && isOurs(name)), ...marks]
+  return [...new Set(namesOf(image).filter((name) => !isMark(name) && isOurs(name))), ...marks]
+}
+
+export function marksOf(cluster: string, { RepoTags }: ListedImage): readonly string[] {
+  return (RepoTags ?? []).filter((name) => name.startsWith(`${markPrefix}${cluster}:`))
 }
 
 export function namesOf({ RepoTags, RepoDigests }: ListedImage): readonly string[] {

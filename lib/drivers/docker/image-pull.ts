@@ -16,10 +16,16 @@ export class PullProgress {
 
   /** Returns whether the pull advanced. Bytes that are downloaded again after a retry do not count. */
   take({ id, status, progressDetail }: EngineEvent): boolean {
+    const done = status === 'Pull complete' ? this.#layers.get(id ?? '') : undefined
+    if (done !== undefined) done.Downloading = done.Extracting = done.total
     if (id === undefined || (status !== 'Downloading' && status !== 'Extracting')) return status === 'Pull complete'
-    const { current = 0, total = 0 } = progressDetail ?? {}
+    const { current = 0, total = 0, units } = progressDetail ?? {}
     const layer = this.#layers.get(id) ?? { total, Downloading: 0, Extracting: 0 }
     this.#layers.set(id, layer)
+    // With containerd's store, the unpacking of a layer is counted in seconds.
+    const isTime = status === 'Extracting' && (units === 's' || total === 0)
+    if (isTime) layer.Downloading = layer.total
+    if (isTime) return true
     if (current <= layer[status]) return false
     layer[status] = current
     if (status === 'Extracting') layer.Downloading = layer.total
@@ -35,7 +41,7 @@ export class PullProgress {
 
 export async function pull(
   engine: Engine,
-  host: EngineStoreHost,
+  host: Pick<EngineStoreHost, 'credentials' | 'progress'>,
   image: string,
   platform: string | undefined,
   signal: AbortSignal,

@@ -12,8 +12,12 @@ export interface EngineEvent {
   readonly id?: string
   readonly status?: string
   readonly stream?: string
+  /** Deprecated for `errorDetail` since API 1.48. */
   readonly error?: string
-  readonly progressDetail?: { readonly current?: number; readonly total?: number }
+  readonly errorDetail?: { readonly message?: string }
+  /** BuildKit's progress in base64, or the id of a built stage. */
+  readonly aux?: string | { readonly ID?: string }
+  readonly progressDetail?: { readonly current?: number; readonly total?: number; readonly units?: string }
 }
 
 /** The engine answers a build only when it has received the whole context. */
@@ -30,7 +34,8 @@ export async function* eventsOf(
     for await (const line of createInterface({ input })) {
       if (line.trim() === '') continue
       const event = JSON.parse(line) as EngineEvent
-      if (event.error !== undefined) throw new Error(event.error)
+      const failure = event.errorDetail?.message ?? event.error
+      if (failure !== undefined) throw new Error(failure)
       yield event
     }
   } finally {
@@ -47,6 +52,11 @@ export function inspectImage(
   return engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
 }
 
+export async function tagImage(engine: Engine, id: string, mark: string, signal: AbortSignal): Promise<void> {
+  const [repo, tag] = mark.split(':')
+  await engine.call('POST', `/images/${id}/tag`, { query: { repo, tag }, signal })
+}
+
 export function authHeader(registry: string, credentials: Credentials | undefined): Record<string, string> {
   return { 'X-Registry-Auth': encoded(credentials === undefined ? {} : { ...credentials, serveraddress: serverOf(registry) }) }
 }
@@ -56,7 +66,7 @@ export function loginsHeader(logins: Readonly<Record<string, Credentials>>): Rec
   return { 'X-Registry-Config': encoded(Object.fromEntries(byServer)) }
 }
 
-function serverOf(registry: string): string {
+export function serverOf(registry: string): string {
   return registry === dockerHub ? 'https://index.docker.io/v1/' : registry
 }
 
@@ -68,7 +78,7 @@ function encoded(value: object): string {
 const failureForms = [
   ['platform', /no match(?:ing manifest)? for|cannot be used on this platform|does not match the specified platform/i],
   ['disk', /no space left on device/i],
-  ['unreachable', /dial tcp|timeout|TLS handshake|x509:|HTTP response to HTTPS/i],
+  ['unreachable', /dial tcp|timeout|TLS handshake|x509:|HTTP response to HTTPS|too ?many ?requests|status:? (?:429|5\d\d)\b/i],
   ['denied', /unauthorized|access denied|denied:|no basic auth|authentication required|forbidden/i],
   ['missing', /manifest unknown|not found|name unknown/i],
 ] as const

@@ -1,15 +1,19 @@
+import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { SkeinError } from '../../base/errors.js'
-import type { LocalImage } from '../../model/image.js'
+import { type LocalImage, parseImage } from '../../model/image.js'
 import type { Assigned } from '../driver.js'
 import type { EngineStore, EngineStoreHost } from '../engine-store.js'
-import type { Engine } from './engine.js'
-import { Builds } from './image-build.js'
+import { Builds } from './build/builds.js'
+import { BuildCache } from './build/cache.js'
+import type { Engine, EngineSetup } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
-import { askRegistry, findImage, isInsecure } from './image-lookup.js'
+import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
+import { variantName } from './image-marks.js'
+import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
-import { failureOf, inspectImage } from './image-requests.js'
+import { failureOf, inspectImage, tagImage } from './image-requests.js'
 import { type EngineMounts, engineMounts, listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
@@ -26,8 +30,6 @@ interface SharedPull {
 
 /** An image is protected for this long after a task asked for it. By then the task's container protects it. */
 const untilCreatedMs = 5_000
-/** The 32-bit architecture that a 64-bit machine also runs. */
-const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 
 /** The images and volumes of one Docker engine. */
 export class DockerStore implements EngineStore {
@@ -36,14 +38,16 @@ export class DockerStore implements EngineStore {
   #host: EngineStoreHost = { cluster: 'none', credentials: async () => undefined, progress: () => undefined }
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
+  readonly #cache: BuildCache
   readonly #pulls = new Map<string, SharedPull>()
 
   readonly calls: EngineStore['calls'] = {
-    findImage: async ({ image }, signal) => findImage(this.#engine(), image, signal),
+    findImage: async ({ image }, signal) => findImage(this.#engine(), this.#host.cluster, image, signal),
+    checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
     askRegistry: async (question, signal) => askRegistry(this.#engine(), question, signal),
     isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
     pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
-    startBuild: async (order) => this.#builds.start(this.#engine(), this.#ledger, order),
+    startBuild: async (order) => this.#builds.start({ engine: this.#engine(), cluster: this.#host.cluster, ledger: this.#ledger, cache: this.#cache }, order),
     feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     endBuild: ({ build }) => this.#builds.end(build),
@@ -51,8 +55,12 @@ export class DockerStore implements EngineStore {
     removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
-  constructor(engine: () => Engine) {
+  constructor(engine: () => Engine, dir: () => string | undefined) {
     this.#engine = engine
+    this.#cache = new BuildCache(() => {
+      const own = dir()
+      return own && join(own, 'builds.json')
+    })
   }
 
   connect(host: EngineStoreHost): void {
@@ -69,14 +77,14 @@ export class DockerStore implements EngineStore {
     const engine = this.#engine()
     try {
       await abortable(this.#ledger.settled, signal, 'pull')
-      const ready =
-        localImage === undefined
-          ? await this.#fetch(engine, image, platform, signal)
-          : await findLocal(engine, localImage, signal)
-      this.#ledger.hold(ready.info.Id, untilCreatedMs)
       const { Os, Arch } = await engine.version(signal)
       const wanted = platform ?? `${Os}/${Arch}`
-      if (suits(ready.info, wanted)) return ready
+      const ready =
+        localImage === undefined
+          ? await this.#fetch(engine, image, platform, `${Os}/${Arch}`, signal)
+          : await forPlatform(engine, await findLocal(engine, localImage, this.#host.nodeName?.(), signal), wanted, signal)
+      this.#ledger.hold(ready.info.Id, untilCreatedMs)
+      if (fitOf(ready.info, wanted) !== 'none') return ready
       const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
       throw new Error(`wrong platform: it is built for ${ready.info.Os}/${ready.info.Architecture}, not for ${wanted}; ${remedy}`)
     } catch (error) {
@@ -88,20 +96,59 @@ export class DockerStore implements EngineStore {
     return this.#builds.close()
   }
 
-  async #fetch(engine: Engine, name: string, platform: string | undefined, signal: AbortSignal): Promise<ReadyImage> {
-    const present = await inspectImage(engine, name, signal)
-    if (present !== undefined && (platform === undefined || suits(present, platform))) return { name, info: present }
-    await this.#sharePull(engine, name, platform, signal)
-    return { name, info: await engine.read(`/images/${name}/json`, { signal }) }
+  async #fetch(engine: Engine, name: string, platform: string | undefined, own: string, signal: AbortSignal): Promise<ReadyImage> {
+    const wanted = platform ?? own
+    const look = async (): Promise<ReadyImage | undefined> => {
+      const found = await findPulled(engine, name, signal)
+      return found && (await forPlatform(engine, found, wanted, signal))
+    }
+    const present = await look()
+    if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
+    // Another platform must not take the digest from the engine's own, and the reverse.
+    const isSecond = present !== undefined || wanted !== own
+    const variant = isSecond ? await this.#fetchVariant(engine, name, wanted, signal) : undefined
+    if (variant !== undefined) return variant
+    try {
+      await this.#sharePull(engine, name, platform, signal)
+    } catch (error) {
+      if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none')) throw error
+    }
+    const pulled = await look()
+    if (pulled === undefined) throw new Error('the image was removed during its pull')
+    return pulled
   }
 
-  /** Tasks that need the same image share one pull. The pull is cancelled when the last of them stops waiting. */
-  async #sharePull(engine: Engine, image: string, platform: string | undefined, signal: AbortSignal): Promise<void> {
+  /** Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such platform. */
+  async #fetchVariant(engine: Engine, image: string, platform: string, signal: AbortSignal): Promise<ReadyImage | undefined> {
+    const reference = parseImage(image)
+    if (reference.digest === undefined || (await hasContainerdStore(engine, signal))) return undefined
+    const name = variantName(this.#host.cluster, image, platform)
+    if ((await inspectImage(engine, name, signal)) === undefined) {
+      const { listVariants } = await import('./registry-client.js')
+      const access = await accessOf(engine, reference.registry, await this.#host.credentials(image, signal), signal)
+      const variant = access && variantFor(await listVariants(reference, access), platform)
+      if (variant === undefined) return undefined
+      const pinned = image.replace(/@.*/, `@${variant.digest}`)
+      await this.#sharePull(engine, pinned, undefined, signal, image)
+      await tagImage(engine, pinned, name, signal)
+    }
+    return { name, info: describedAs(await engine.read(`/images/${name}/json`, { signal }), platform) }
+  }
+
+  /**
+   * Tasks that need the same image share one pull. The pull is cancelled when the last of them stops waiting.
+   * @param ofTask The image as the task's spec names it. The leader knows it by that name.
+   */
+  async #sharePull(engine: Engine, image: string, platform: string | undefined, signal: AbortSignal, ofTask = image): Promise<void> {
     const key = `${image} ${platform}`
     let shared = this.#pulls.get(key)
     if (shared === undefined) {
       const abandoned = new AbortController()
-      const work = () => pull(engine, this.#host, image, platform, abandoned.signal)
+      const host = {
+        credentials: () => this.#host.credentials(ofTask, abandoned.signal),
+        progress: (_image: string, words: string) => this.#host.progress(ofTask, words),
+      }
+      const work = () => pull(engine, host, image, platform, abandoned.signal)
       shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }
       shared.done.catch(() => undefined) // the waiting tasks get the error, if any are left
       this.#pulls.set(key, shared)
@@ -118,8 +165,35 @@ export class DockerStore implements EngineStore {
   }
 }
 
+/** In containerd's store an image loses its repository's name when the tag moves on. Its id is its digest. */
+async function findPulled(engine: Engine, image: string, signal: AbortSignal): Promise<ReadyImage | undefined> {
+  const { digest } = parseImage(image)
+  for (const name of digest === undefined ? [image] : [image, digest]) {
+    const info = await inspectImage(engine, name, signal)
+    if (info !== undefined) return { name, info }
+  }
+  return undefined
+}
+
+/** Describes the image's variant for the platform, if the engine has one. */
+async function forPlatform(engine: Engine, image: ReadyImage, platform: string, signal: AbortSignal): Promise<ReadyImage> {
+  if (fitOf(image.info, platform) === 'exact' || !(await hasContainerdStore(engine, signal))) return image
+  const Config = await variantConfig(engine, image.name, platform)
+  return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, platform) }
+}
+
+function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
+  const [Os = '', Architecture = ''] = platform.split('/')
+  return { ...info, Os, Architecture }
+}
+
+async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<boolean> {
+  const { DriverStatus } = await engine.read<EngineSetup>('/info', { signal })
+  return (DriverStatus ?? []).some(([, value]) => value === 'io.containerd.snapshotter.v1')
+}
+
 /** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
-async function findLocal(engine: Engine, { name, ids }: LocalImage, signal: AbortSignal): Promise<ReadyImage> {
+async function findLocal(engine: Engine, { name, ids }: LocalImage, node: string | undefined, signal: AbortSignal): Promise<ReadyImage> {
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
   const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }
@@ -127,19 +201,11 @@ async function findLocal(engine: Engine, { name, ids }: LocalImage, signal: Abor
     const info = await inspectImage(engine, id, signal)
     if (info !== undefined) return { name: id, info }
   }
+  if (tagged !== undefined && node !== undefined && Object.hasOwn(ids, node) && ids[node] !== '')
+    throw new Error('not found as it was deployed: it was removed, and its tag names another image; deploy again to run that one')
   if (tagged !== undefined) return { name, info: tagged }
   const holders = Object.keys(ids).filter((node) => ids[node] !== '')
   throw new Error(
     `not found on this node; at deploy only ${holders.slice(0, 3).join(', ')} had it. Load it here, or push it to a registry and deploy again`,
   )
-}
-
-/** Other spellings of architectures that the engine accepts. */
-const architectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armhf: 'arm', i386: '386' }
-
-function suits({ Os, Architecture }: Dockerode.ImageInspectInfo, platform: string): boolean {
-  const [os, given] = platform.split('/')
-  if (given === undefined || !Architecture) return true
-  const wanted = architectures[given] ?? given
-  return Os === os && [wanted, alsoRuns[wanted]].includes(architectures[Architecture] ?? Architecture)
 }

@@ -8,13 +8,12 @@ import type { Node } from '../../model/node.js'
 import { rank, type Task } from '../../model/task.js'
 import { invalid } from '../../model/validate.js'
 import type { View } from '../../store/view.js'
+import { checkLogin } from '../engines/check-login.js'
 import type { Engines } from '../engines/engines.js'
-import { credentialsFor, isInsecure, pinImage } from '../engines/pin-image.js'
+import { credentialsFor, resolveImage } from '../engines/pin-image.js'
 import { idFrom } from './object-id.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'
-
-const loginCheckMs = 6_000
 
 export function imageVerbs(
   world: ControlWorld,
@@ -22,7 +21,10 @@ export function imageVerbs(
 ): Handlers<Exclude<keyof ImageVerbs, `volumes.${string}`>> {
   const { engines, store } = world
   return {
-    'images.pin': async ({ spec }, { deadlineMs }) => await pinImage(world, newServiceSpec(spec), deadlineMs),
+    'images.pin': async ({ spec, explain }, { deadlineMs }) => {
+      const { spec: pinned, warning } = await resolveImage(world, newServiceSpec(spec), deadlineMs)
+      return { ...pinned, ...(explain && warning !== undefined && { warning }) }
+    },
     'images.credentials': async ({ ref, image }) => {
       if (tasksAwaiting(store.view(), ref, image).length === 0) return null
       return credentialsFor(world, parseImage(image).registry) ?? null
@@ -53,10 +55,7 @@ export function imageVerbs(
     'registries.login': async ({ registry, ...credentials }, head) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials
-      const { checkLogin } = await import('../../images/index.js')
-      const refusal = await engines.within(Math.min(loginCheckMs, head.deadlineMs / 2), async (signal) =>
-        checkLogin(id, { credentials, signal, isInsecure: await isInsecure(engines, id) }),
-      )
+      const refusal = await checkLogin(engines, id, credentials, head.deadlineMs)
       if (refusal?.type === 'denied') {
         const words = `${id} refuses the login of ${username} (${refusal.why}); check the user name and the password`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login' })

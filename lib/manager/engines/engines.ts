@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
+import { closedSocketWords } from '../../model/driver-status.js'
 import { digestForm } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
@@ -25,7 +26,8 @@ const words = v.string()
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
-  findImage: v.object({ id: v.exactOptional(digest), digest: v.exactOptional(digest) }),
+  findImage: v.object({ id: v.exactOptional(digest), digest: v.exactOptional(digest), isUnproven: v.exactOptional(v.boolean()) }),
+  checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: words })),
   askRegistry: v.union([
     v.object({ type: v.literal('found'), digest }),
     v.object({ type: v.picklist(['missing', 'denied', 'unreachable']), why: words }),
@@ -65,12 +67,13 @@ export class Engines {
     this.#send = send
   }
 
-  /** The ready nodes that have an engine and meet the constraints, managers first. */
+  /** The ready nodes that may use an engine and meet the constraints, managers first. */
   nodes(constraints: readonly string[] = []): readonly Node[] {
     return [...this.#view().nodes()]
       .filter(
         (node) => node.state === 'ready' && node.description?.drivers.includes('docker') && meetsConstraints(node, constraints),
       )
+      .filter(({ description }) => !description?.driverStatus?.docker?.trouble?.endsWith(closedSocketWords))
       .sort((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'))
   }
 

@@ -4,52 +4,95 @@ import type { RegistryAnswer } from '../../drivers/engine-store.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
 import type { ServiceSpec } from '../../model/service.js'
+import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
-import { choosePin, isHomemade, isPinned } from './choose-pin.js'
+import { choosePin, digestOfTag, type Holdings, isHomemade, isPinned, unprovenDigests, withoutDigests } from './choose-pin.js'
 import { type Engines, lookUpMs } from './engines.js'
 
-export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock'>
+export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
 
 /** Bounds the calls per deploy and the size of a `localImage`. */
 const enginesAskedMax = 64
-/** How long the registry may take, depending on what the engines could offer instead. */
-const registryMs = { nothing: 20_000, pulled: 4_000, homemade: 1_500 }
+/** How long the registry may take, depending on what the cluster could offer instead. */
+const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
 const shareOfDeadline = 0.8
+
+export async function pinImage(world: ImageWorld, given: ServiceSpec, deadlineMs: number): Promise<ServiceSpec> {
+  return (await resolveImage(world, given, deadlineMs)).spec
+}
 
 /**
  * Returns the spec unpinned if the tag cannot be resolved and no pinned version runs. Its tasks then report the reason.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION
  */
-export async function pinImage(world: ImageWorld, spec: ServiceSpec, deadlineMs: number): Promise<ServiceSpec> {
+export async function resolveImage(
+  world: ImageWorld,
+  spec: ServiceSpec,
+  deadlineMs: number,
+): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
   const { engines, store, clock } = world
   const { localImage: _void, ...task } = spec.task
   const { image, driver = 'docker' } = task
-  if (image === undefined || driver !== 'docker') return spec
-  const { registry, namesRegistry } = parseImage(image)
-  if (isPinned(spec.task)) return spec
+  if (image === undefined || driver !== 'docker') return { spec }
+  const { registry } = parseImage(image)
+  if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
   const suitable = engines.nodes(spec.placement?.constraints)
   const asked = (suitable.length > 0 ? suitable : engines.nodes()).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image }, lookUpMs)
-  const holdings = new Map(found.map(({ node, answer }) => [node.name, answer]))
-  const offer = isHomemade(holdings) ? 'homemade' : found.some(({ answer }) => answer.id !== undefined) ? 'pulled' : 'nothing'
-  const withinMs = Math.max(1, Math.min(registryMs[offer], endMs - clock.now()))
-  // A stranger's image of the same name on Docker Hub must not replace an image that was built here.
-  const answer = offer === 'homemade' && !namesRegistry ? undefined : await askRegistry(world, image, found[0]?.node, withinMs)
+  const known = digestOfTag(image, pinnedImages(store.view(), spec.name))
+  const hasCopy = known !== undefined || found.some(({ answer }) => answer.id !== undefined)
+  const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
+  const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
+  const { holdings, answer } = await askAbout(image, held, (reference) =>
+    askRegistry(world, reference, found[0]?.node, Math.max(1, Math.min(withinMs, endMs - clock.now()))),
+  )
   const was = store.view().serviceByName(spec.name)?.spec.task
-  const pin = choosePin(image, answer, holdings, was)
-  if (
-    pin === undefined &&
-    answer?.type !== 'found' &&
-    (answer !== undefined || asked.length > 0) &&
-    was !== undefined &&
-    isPinned(was)
-  ) {
-    const why = answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry))
+  const pin = choosePin(image, answer, holdings, was, known)
+  const pinned = { ...spec, task: { ...task, ...pin } }
+  if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
+  const why = answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry))
+  if (pin === undefined && was !== undefined && isPinned(was))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
-  }
-  return { ...spec, task: { ...task, ...pin } }
+  const digest = pin?.image?.split('@')[1]
+  if (digest === undefined) return { spec: pinned }
+  const warning = `${spec.name}: ${image} stays at ${digest.slice(0, 19)}, which the cluster has: ${why}`
+  world.logger.warn({}, warning)
+  return { spec: pinned, warning }
+}
+
+/** A stranger's image of the same name on Docker Hub must not replace an image that was built here. */
+async function askAbout(
+  image: string,
+  held: Holdings,
+  ask: (reference: string) => Promise<RegistryAnswer | undefined>,
+): Promise<{ readonly holdings: Holdings; readonly answer: RegistryAnswer | undefined }> {
+  if (parseImage(image).namesRegistry) return { holdings: held, answer: await ask(image) }
+  // An image came from Docker Hub if the Hub has its digest.
+  const digests = unprovenDigests(held)
+  const proofs = await Promise.all(digests.map((digest) => ask(`${image}@${digest}`)))
+  const holdings = withoutDigests(
+    held,
+    digests.filter((_, at) => proofs[at]?.type === 'missing' || proofs[at]?.type === 'denied'),
+  )
+  if (isHomemade(holdings)) return { holdings, answer: undefined }
+  return { holdings, answer: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
+}
+
+/** The images of all services, the latest first, and then those of their earlier versions. The named service leads both parts. */
+function pinnedImages(view: View, name: string): readonly (string | undefined)[] {
+  const services = [...view.services()].sort(
+    (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
+  )
+  const earlier = services.flatMap(({ id, previous, kept = [] }) => [
+    previous,
+    ...kept
+      .map(({ specVersion }) => specVersion)
+      .sort((a, b) => b - a)
+      .map((specVersion) => view.spec(id, specVersion)),
+  ])
+  return [...services.map(({ spec }) => spec), ...earlier].map((spec) => spec?.task.image)
 }
 
 /** Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet. */

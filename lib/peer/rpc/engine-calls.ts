@@ -21,9 +21,10 @@ export async function callEngine(drivers: readonly RuntimeDriver[], request: unk
 /** Long enough for an election, so that a leader change does not reject a task. */
 const credentialsWithinMs = 30_000
 
-export function engineStoreHost(caller: ControlCaller, cluster: string, ref: string): EngineStoreHost {
+export function engineStoreHost(caller: ControlCaller, cluster: string, ref: string, nodeName: () => string): EngineStoreHost {
   return {
     cluster,
+    nodeName,
     async credentials(image, signal) {
       const head = headOf('pull', { signal, deadlineMs: credentialsWithinMs })
       return (await caller.call('images.credentials', { ref, image }, head)) ?? undefined

@@ -98,7 +98,7 @@ export async function startAgent(peer: PeerState, caller: OwnCaller, fail: (erro
   })
   peer.finder = finder
   const registered = deferred()
-  for (const { store } of peer.options.drivers) store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id))
+  for (const { store } of peer.options.drivers) store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name))
   peer.agent = new Agent({
     node: peer.id,
     description: async () => describeNode(peer.options.drivers),

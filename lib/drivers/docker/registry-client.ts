@@ -1,14 +1,17 @@
 /**
- * The two registry requests that a manager without an engine needs: check a login, and find a tag's digest.
+ * Asks a registry without an engine: checks a login, finds a tag's digest, and lists the platforms of an image.
  * @see The OCI distribution specification, and Docker's token authentication
  */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
+import { readdir, readFile } from 'node:fs/promises'
 import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import https from 'node:https'
-import { messageOf } from '../base/errors.js'
-import type { RegistryAnswer } from '../drivers/engine-store.js'
-import { type Credentials, digestForm, dockerHub, type ImageReference } from '../model/image.js'
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
+import { messageOf } from '../../base/errors.js'
+import { type Credentials, digestForm, dockerHub, type ImageReference } from '../../model/image.js'
+import type { RegistryAnswer } from '../engine-store.js'
+import type { Variant } from './image-platform.js'
 
 export interface RegistryAccess {
   readonly credentials: Credentials | undefined
@@ -38,9 +41,9 @@ const accept = [
 const bodyBytesMax = 4 * 1024 * 1024
 const redirectsMax = 5
 
-/** Never rejects. */
-export async function lookUpTag({ registry, repository, tag }: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
-  const path = `/v2/${repository}/manifests/${tag}`
+/** For a reference with a digest, finds out whether the registry has that digest. Never rejects. */
+export async function lookUpTag(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
+  const [{ registry }, path] = [reference, manifestPath(reference)]
   try {
     // HEAD does not count against Docker Hub's pull limit.
     const head = await request('HEAD', registry, path, access)
@@ -54,6 +57,21 @@ export async function lookUpTag({ registry, repository, tag }: ImageReference, a
   } catch (error) {
     return unreachable(error, access)
   }
+}
+
+/** Empty for an image of one platform, and if the registry does not deliver. Never rejects. */
+export async function listVariants(reference: ImageReference, access: RegistryAccess): Promise<readonly Variant[]> {
+  try {
+    const { body } = await request('GET', reference.registry, manifestPath(reference), access)
+    if (`sha256:${createHash('sha256').update(body).digest('hex')}` !== reference.digest) return []
+    return ((JSON.parse(body.toString()) as { manifests?: Variant[] }).manifests ?? []).filter(({ digest }) => digestForm.test(digest))
+  } catch {
+    return [] // the engine's own pull then reports the reason
+  }
+}
+
+function manifestPath({ repository, tag, digest }: ImageReference): string {
+  return `/v2/${repository}/manifests/${digest ?? tag}`
 }
 
 /** Resolves with undefined if the registry accepts the credentials. Never rejects. */
@@ -76,8 +94,22 @@ function unreachable(error: unknown, { signal }: RegistryAccess): Refusal {
   return { type: 'unreachable', why: signal.aborted ? 'no answer in time' : messageOf(error).trim() }
 }
 
+/** Trusts what an engine on this machine trusts: the system's authorities, and those in its directory for the registry. */
+async function authoritiesFor(registry: string): Promise<readonly string[]> {
+  const dir = `/etc/docker/certs.d/${registry}`
+  const own = (await readdir(dir).catch(() => [])).filter((name) => name.endsWith('.crt')).map((name) => `${dir}/${name}`)
+  const { SSL_CERT_FILE, NODE_EXTRA_CA_CERTS } = process.env
+  const system = SSL_CERT_FILE ? [SSL_CERT_FILE] : ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt']
+  // Each of these files is optional.
+  const read = (files: readonly string[]) => Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')))
+  const roots = (await read(system)).filter(Boolean)
+  return [...(roots.length > 0 ? roots : rootCertificates), ...(await read([...own, NODE_EXTRA_CA_CERTS ?? ''])).filter(Boolean)]
+}
+
 /** Asks anonymously first, and then answers the registry's challenge. */
-async function request(method: Method, registry: string, path: string, access: RegistryAccess): Promise<Reply> {
+async function request(method: Method, registry: string, path: string, given: RegistryAccess): Promise<Reply> {
+  // One context serves all requests, because parsing the authorities takes tens of milliseconds.
+  const access = { ...given, secureContext: createSecureContext({ ca: given.isInsecure ? [] : [...(await authoritiesFor(registry))] }) }
   const host = registry === dockerHub ? 'registry-1.docker.io' : registry
   const first = await send(method, new URL(`https://${host}${path}`), undefined, access).catch((error: unknown) => {
     if (!access.isInsecure) throw error
@@ -118,13 +150,13 @@ async function send(
   method: Method,
   url: URL,
   authorization: string | undefined,
-  access: RegistryAccess,
+  access: RegistryAccess & { readonly secureContext: SecureContext },
   redirects = 0,
 ): Promise<Reply> {
-  const { isInsecure, signal } = access
+  const { isInsecure, signal, secureContext } = access
   if (url.protocol !== 'https:' && !isInsecure) throw new Error(`it refers to ${url.host} without TLS`)
   const headers = { accept, ...(authorization !== undefined && { authorization }) }
-  const options = { method, headers, signal, agent: false, rejectUnauthorized: !isInsecure }
+  const options = { method, headers, signal, agent: false, secureContext, rejectUnauthorized: !isInsecure }
   const outgoing = (url.protocol === 'https:' ? https : http).request(url, options)
   // An error after the response has begun also ends the loop below.
   outgoing.on('error', () => undefined).end()

@@ -1,0 +1,192 @@
+import { addAbortSignal, PassThrough } from 'node:stream'
+import { deferred } from '../../../base/deferred.js'
+import { SkeinError } from '../../../base/errors.js'
+import { parseImage, readImage } from '../../../model/image.js'
+import type { BuildOutput } from '../../engine-store.js'
+import type { Engine } from '../engine.js'
+import type { ImageLedger } from '../image-ledger.js'
+import { noteOf } from '../image-marks.js'
+import { transferFailureWords } from '../image-pull.js'
+import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../image-requests.js'
+import { type BuildOrder, buildImage } from './builders.js'
+import type { BuildCache } from './cache.js'
+import { ContextFile } from './context-file.js'
+
+export interface BuildWorld {
+  readonly engine: Engine
+  readonly cluster: string
+  readonly ledger: ImageLedger
+  readonly cache: BuildCache
+}
+
+/** A built image is kept this long for the deploy that follows the build. */
+const undeployedMs = 3_600_000
+/** Beyond this many lines the oldest are dropped, even if they were not read. */
+const linesMax = 500
+const lineCharsMax = 1_000
+/** How long a reader waits for output. This is well below the deadline of its call. */
+const readWaitMs = 3_000
+
+/** One build with its push. The client uploads the context and reads the output in calls that are safe to repeat. */
+class Build {
+  /** An upload that is cancelled before it is read must not crash the peer. */
+  readonly #context = new PassThrough().on('error', () => undefined)
+  readonly #cancelled = new AbortController()
+  readonly #lines: string[] = []
+  readonly #stages: string[] = []
+  #droppedLines = 0
+  #receivedBytes = 0
+  #changed = deferred()
+  #end: BuildOutput['end']
+  #done: Promise<void> = Promise.resolve()
+
+  /** Resolves when the build has ended, with what it left for the cache. Never rejects. */
+  async run(world: BuildWorld, order: BuildOrder): Promise<readonly string[]> {
+    this.#done = this.#run(world, order)
+    await this.#done
+    return this.#stages
+  }
+
+  async feed(offset: number, data: Uint8Array): Promise<boolean> {
+    if (offset > this.#receivedBytes)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a part of the build context was lost; build again', { what: 'build' })
+    if (offset === this.#receivedBytes && this.#context.writable) {
+      this.#receivedBytes += data.length
+      if (data.length === 0) this.#context.end()
+      else await Promise.race([new Promise((resolve) => this.#context.write(data, resolve)), this.#done])
+    }
+    return this.#end === undefined
+  }
+
+  async read(from: number): Promise<BuildOutput> {
+    if (this.#end === undefined && from >= this.#droppedLines + this.#lines.length) {
+      const timer = setTimeout(() => this.#wake(), readWaitMs)
+      await this.#changed.promise
+      clearTimeout(timer)
+    }
+    const lines = this.#lines.slice(Math.max(0, from - this.#droppedLines))
+    return { lines, next: this.#droppedLines + this.#lines.length, ...(this.#end && { end: this.#end }) }
+  }
+
+  async cancel(): Promise<void> {
+    if (this.#end === undefined) this.#cancelled.abort()
+    await this.#done
+  }
+
+  async #run(world: BuildWorld, order: BuildOrder): Promise<void> {
+    const { engine, cluster, ledger } = world
+    const [{ image }, { signal }] = [order.settings, this.#cancelled]
+    const bring = <T>(work: () => Promise<T>) => ledger.bring(engine, image, undeployedMs, signal, work)
+    try {
+      await bring(() => this.#build(engine, order))
+      const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, image, signal)) ?? {}
+      const note = noteOf(cluster, order.push ? 'pushed' : 'built', Id, image)
+      const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
+      const end = order.push ? { digest: await bring(() => this.#push(engine, order, pushed ?? [])) } : {}
+      await tagImage(engine, Id, note, signal)
+      this.#end = end
+    } catch (error) {
+      this.#end = { failure: failureOf(error).why }
+    }
+    this.#context.destroy()
+    this.#wake()
+  }
+
+  async #build(engine: Engine, order: BuildOrder): Promise<void> {
+    const { signal } = this.#cancelled
+    const context = await ContextFile.of(addAbortSignal(signal, this.#context))
+    const [print, staged] = [(text: string) => this.#print(text), (id: string) => void this.#stages.push(id)]
+    await buildImage({ ...order, engine, context, signal, print, staged, output: this.#lines }).finally(() => context.close())
+  }
+
+  /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */
+  async #push(engine: Engine, { settings, logins }: BuildOrder, pushed: readonly string[]): Promise<string> {
+    const { registry, repository, tag } = parseImage(settings.image)
+    const request = { query: { tag }, headers: authHeader(registry, logins[registry]), signal: this.#cancelled.signal }
+    let digest: string | undefined
+    try {
+      for await (const { status = '', id } of eventsOf(engine, `/images/${registry}/${repository}/push`, request)) {
+        digest = /digest: (sha256:[0-9a-f]{64})/.exec(status)?.[1] ?? digest
+        // The events of single layers only make sense as progress bars.
+        if (id === undefined) this.#print(status)
+      }
+    } catch (error) {
+      const why = transferFailureWords(error, registry, logins[registry])
+      digest = pushed.map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
+      if (digest === undefined || failureOf(error).type !== 'unreachable') throw new Error(`the push failed: ${why}`)
+      this.#print(`warning: ${why}; the image is unchanged since its last push`)
+    }
+    if (digest === undefined) throw new Error('the push ended without a digest')
+    return digest
+  }
+
+  #print(text: string): void {
+    const lines = text.split('\n').filter((line) => line.trim() !== '')
+    if (lines.length === 0) return
+    for (const line of lines) this.#lines.push(line.trimEnd().slice(0, lineCharsMax))
+    this.#droppedLines += this.#lines.splice(0, Math.max(0, this.#lines.length - linesMax)).length
+    this.#wake()
+  }
+
+  #wake(): void {
+    this.#changed.resolve()
+    this.#changed = deferred()
+  }
+}
+
+/** A build is cancelled when its client has not called for this long. */
+const abandonedMs = 120_000
+const buildsMax = 32
+/** A stopping peer waits this long for the cache of its last build to be noted. */
+const trimAtCloseMs = 5_000
+
+/** The builds of one node, by id. */
+export class Builds {
+  readonly #open = new Map<string, { readonly build: Build; readonly timer: NodeJS.Timeout }>()
+  readonly #closing = new AbortController()
+  readonly #running = new Set<Promise<void>>()
+
+  start(world: BuildWorld, order: BuildOrder): null {
+    if (this.#open.has(order.build)) return null
+    if (this.#open.size >= buildsMax)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {
+        what: 'build',
+      })
+    const build = new Build()
+    this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })
+    const [{ image }, startedAtMs] = [order.settings, Date.now()]
+    const running = build
+      .run(world, order)
+      .then((stages) => world.cache.trim(world.engine, { image, startedAtMs, stages }, this.#closing.signal))
+      .catch(() => undefined) // the next build removes what is left
+      .finally(() => this.#running.delete(running))
+    this.#running.add(running)
+    return null
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+  get(id: string): Build {
+    const open = this.#open.get(id)
+    if (open === undefined)
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'the build was cancelled, or its node restarted; build again', {
+        kind: 'build',
+        ref: id,
+      })
+    open.timer.refresh()
+    return open.build
+  }
+
+  async end(id: string): Promise<null> {
+    const open = this.#open.get(id)
+    this.#open.delete(id)
+    clearTimeout(open?.timer)
+    await open?.build.cancel()
+    return null
+  }
+
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closing.abort(), trimAtCloseMs)
+    await Promise.all([...[...this.#open.keys()].map((id) => this.end(id)), ...this.#running])
+    clearTimeout(timer)
+  }
+}

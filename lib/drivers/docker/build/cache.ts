@@ -1,0 +1,58 @@
+/** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { limited } from '../../../base/limited.js'
+import { type Engine, ignoring } from '../engine.js'
+import { namesOf } from '../image-marks.js'
+import { inspectImage } from '../image-requests.js'
+import { type CacheRecord, type Generation, planCache } from './cache-plan.js'
+
+export class BuildCache {
+  readonly #file: () => string | undefined
+  readonly #inTurn = limited(1)
+  #generations: readonly Generation[] | undefined
+
+  constructor(file: () => string | undefined) {
+    this.#file = file
+  }
+
+  /** Notes what a build added, also a failed build, and removes what that build has superseded. */
+  trim(engine: Engine, build: Omit<Generation, 'records'>, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(async () => {
+      const query = { type: 'build-cache' }
+      const { BuildCache: listed } = await engine.read<{ BuildCache?: CacheRecord[] | null }>('/system/df', { query, signal })
+      const { generations, records, stages } = planCache(this.#generations ?? (await this.#load()), build, listed ?? [])
+      await this.#save(generations)
+      // The filter takes one value, which is a regular expression.
+      const filters = JSON.stringify({ id: [`^(${records.join('|')})$`] })
+      if (records.length > 0) await engine.call('POST', '/build/prune', { query: { filters }, signal })
+      const gone = new Set<string>()
+      for (const id of stages) if (await removeStage(engine, id, signal)) gone.add(id)
+      await this.#save(generations.map((each) => ({ ...each, stages: each.stages.filter((id) => !gone.has(id)) })))
+    })
+  }
+
+  async #load(): Promise<readonly Generation[]> {
+    try {
+      return JSON.parse(await readFile(this.#file() ?? '', 'utf8')) as Generation[]
+    } catch {
+      return [] // nothing was built yet, or the peer has no directory
+    }
+  }
+
+  async #save(generations: readonly Generation[]): Promise<void> {
+    this.#generations = generations
+    const file = this.#file()
+    if (file === undefined) return
+    await mkdir(dirname(file), { recursive: true, mode: 0o700 })
+    await writeFile(`${file}.new`, JSON.stringify(generations))
+    await rename(`${file}.new`, file)
+  }
+}
+
+/** Resolves with false if the stage has to stay for now. A stage with a name is a result, which is not removed here. */
+async function removeStage(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
+  const image = await inspectImage(engine, id, signal)
+  if (image === undefined || namesOf(image).length > 0) return true
+  return (await engine.call('DELETE', `/images/${id}`, { signal }).catch(ignoring(404, 409))) !== undefined
+}
