@@ -31,6 +31,7 @@ t.test('the quick start in the README runs and exits', { timeout: 60_000 }, asyn
   t.equal(status, 0, stderr)
   t.match(stdout, /converged 2\/2\n/)
   t.equal(stdout.match(/hello\.\d running on /g)?.length, 2, stdout)
+  t.match(stdout, /\nhttp:\/\/127\.0\.0\.1:\d+\/ says hello\n$/)
 })
 
 t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {
