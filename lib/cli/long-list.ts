@@ -1,5 +1,6 @@
 /** Prints a list of any length as its items arrive, without holding the whole list in memory. */
 import { abortable } from '../base/abort.js'
+import { visible } from '../base/visible.js'
 import { FailureInJson, jsonFailure } from './failure.js'
 import { type Column, TableRows } from './print.js'
 import type { Session } from './session.js'
@@ -37,7 +38,7 @@ export async function printLongList<Item extends { readonly version: number }>(
     (format === 'jsonl'
       ? new Lines<Item>((item) => JSON.stringify(jsonOf(item)))
       : quiet
-        ? new Lines(idOf)
+        ? new Lines<Item>((item) => visible(idOf(item)))
         : new TableRows(columns, { width: output.tableWidth, paint: output.paint }))
   try {
     for await (const item of items) {

@@ -77,7 +77,7 @@ export class Output {
 
   /** Prints one piece of a long answer. The caller is responsible for the format. */
   part(text: string): void {
-    this.#text(text)
+    this.#text(visibleJson(text)) // the cells of a table are escaped already
   }
 
   /** Columns of the terminal that a table may take; undefined: as many as it needs. */

@@ -29,6 +29,11 @@ export function labelsOf({ given, field }: FileService): Labels {
   return labels
 }
 
+/** Traefik reads these spellings as false. */
+export function isOff(label: Label | undefined): boolean {
+  return /^(?:false|f|0)$/i.test(label?.value ?? '')
+}
+
 export function itemsOf(label: Label | undefined): readonly string[] {
   return (label?.value.split(',') ?? []).map((item) => item.trim()).filter((item) => item !== '')
 }

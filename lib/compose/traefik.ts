@@ -4,14 +4,14 @@ import { pathForm } from '../model/resolve-routes.js'
 import { type Findings, type Place, report, warn, withhold } from './notes.js'
 import { defined, unlessEmpty } from './readers.js'
 import type { FileService } from './service.js'
-import { itemsOf, type Labels, labelsOf, parseRule } from './traefik-labels.js'
+import { isOff, itemsOf, type Labels, labelsOf, parseRule } from './traefik-labels.js'
 
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
 const otherKnownLabel =
   /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|entrypoints|tls|tls\.certresolver|tls\.options)|http\.middlewares\.[^.]+\.stripprefix\.prefixes)$/
 /** Middlewares that do not decide who may send a request. */
-const harmlessKinds = ['redirectscheme', 'compress', 'headers', 'retry', 'stripprefix']
+const harmlessKinds = ['redirectscheme', 'compress', 'headers', 'retry', 'stripprefix', 'stripprefixregex']
 const publicEntryPoints = ['web', 'websecure', 'http', 'https']
 /** Stands for a path that is not known, which any route may cover. */
 const anyPath = '*'
@@ -32,7 +32,7 @@ interface Router {
 
 export function traefikRoutes(service: FileService, findings: Findings): readonly Route[] | undefined {
   const labels = labelsOf(service)
-  if (labels.get('traefik.enable')?.value === 'false') return undefined
+  if (isOff(labels.get('traefik.enable'))) return undefined
   // Traefik's own labels describe its dashboard, which it serves itself.
   if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
   // One guarded router stops all routes of the service, because another router may cover the same requests.
@@ -112,7 +112,9 @@ function merged(routes: readonly Route[]): readonly Route[] {
 
 /** A prefix below a route's path becomes a route of its own. Undefined if routes cannot do what the middlewares do. */
 function withPrefixesStripped(labels: Labels, router: string, routes: readonly Route[]): readonly Route[] | undefined {
-  const [first, ...more] = itemsOf(labels.get(`${router}.middlewares`)).flatMap((name) => stripperOf(labels, name) ?? [])
+  const middlewares = itemsOf(labels.get(`${router}.middlewares`))
+  if (middlewares.some((name) => labels.has(`${middlewarePrefix(name)}stripprefixregex.regex`))) return undefined
+  const [first, ...more] = middlewares.flatMap((name) => stripperOf(labels, name) ?? [])
   if (first === undefined) return routes
   if (more.length > 0) return undefined
   const prefixes = itemsOf(labels.get(first)).map(plainPath)
@@ -148,7 +150,7 @@ function plainPath(path: string): string {
 function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], findings: Findings): void {
   const [tls, entryPoints] = [labels.get(`${name}.tls`), labels.get(`${name}.entrypoints`)]
   const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => /^(?:websecure|https)$/i.test(each))
-  const asks = tls !== undefined && tls.value !== 'false' ? tls : isSecureOnly ? entryPoints : undefined
+  const asks = tls !== undefined && !isOff(tls) ? tls : isSecureOnly ? entryPoints : undefined
   const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (asks === undefined || clear === undefined) return

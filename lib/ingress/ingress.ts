@@ -89,6 +89,11 @@ export class Ingress implements TaskTraffic {
     })
   }
 
+  /** At least the default drain time. */
+  get longestDrainMs(): number {
+    return this.#longestDrainMs
+  }
+
   start(): void {
     this.#unobserve = this.#world.membership.observe(() => void this.#sendMembersSoon())
   }

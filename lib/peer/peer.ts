@@ -410,7 +410,7 @@ class RunningPeer implements Peer {
   }
 
   stop(options: StopOptions = {}): Promise<void> {
-    const { drain = false, timeoutMs = 30_000, tasks } = options
+    const { drain = false, timeoutMs = this.#state.ingress?.longestDrainMs ?? 30_000, tasks } = options
     try {
       checkStop(options, this.#state.options.dir)
     } catch (error) {

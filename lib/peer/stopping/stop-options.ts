@@ -5,7 +5,7 @@ import { refuseUnknown } from '../../model/options.js'
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
   readonly drain?: boolean
-  /** Bounds the drain. Default 30,000. */
+  /** Bounds the drain, and the wait for open connections. Default 30,000, or the longest `drainMs` of a service. */
   readonly timeoutMs?: number
   /** `keep` leaves containers running for the next start, for which the cluster waits 60 s. Other tasks always stop. Default 'stop'. */
   readonly tasks?: 'stop' | 'keep'
