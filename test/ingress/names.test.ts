@@ -140,3 +140,21 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   await network.sync()
   t.equal(owners.get(held), 'shop_db')
 })
+
+await t.test('tasks share their variables, and an address lasts until its last user ends', async (t) => {
+  const [routes, clock, released] = [new RouteTable(), { now: () => 0 } as Clock, [] as string[]]
+  let last = 0
+  const ports = { free: async () => ++last, release: (name: string) => void released.push(name) }
+  const addresses = new LocalAddresses({ routes, clock, ports })
+  const web = service('shop_web', ['back'], { ports: [{ ...tcp, name: 'admin' }] })
+  routes.apply({ isComplete: true, services: [web], tasks: [], removed: [] })
+  const variablesOf = (id: string) => {
+    const task = { id, serviceName: 'other', spec: { networks: refs('back') } } as unknown as AssignedTask
+    return addresses.variablesOf(task, new AbortController().signal)
+  }
+  const [first, second] = [await variablesOf('t1'), await variablesOf('t2')]
+  t.same([first.length, first.every((variable, index) => variable === second[index])], [2, true])
+  t.equal(addresses.hold('t2', second), false, 'a running task holds its addresses once')
+  t.same([addresses.release('t1'), released.length], [false, 0])
+  t.same([addresses.release('t2'), released.length, addresses.all()], [true, 2, []])
+})

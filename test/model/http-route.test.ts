@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RouteIndex } from '../../lib/model/http-route.js'
+import { RouteIndex, withoutPrefix } from '../../lib/model/http-route.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 
 const resolve = (routes: unknown, more = {}) =>
@@ -41,4 +41,45 @@ t.test('a bad route is refused by its path', async (t) => {
   ])
     t.throws(() => resolve([route]), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: `routes[0].${Object.keys(route)[0]}` } })
   t.throws(() => resolve([{ path: '/a' }, { path: '/a/' }]), /routed twice/)
+})
+
+t.test('equivalent spellings of a path reach the same route, and keep their bytes', async (t) => {
+  const { routes = [] } = resolve([{}, { path: '/api' }, { path: '/%7eann' }, { path: '/caf%C3%A9' }, { path: '/a/b' }])
+  const index = new RouteIndex(routes)
+  for (const [path, expected] of [
+    ['/%61pi/x', 1],
+    ['/~ann', 2],
+    ['/caf%c3%a9', 3],
+    ['/caf\xc3\xa9', 3],
+    ['/a%2Fb', 0],
+    ['/%2561pi', 0],
+    ['/API', 0],
+  ] as const)
+    t.equal(index.find('a.test', path), routes[expected], path)
+  t.equal(withoutPrefix('/%61pi/%7e/', '/api'), '/%7e/')
+  t.equal(withoutPrefix('/a/b', '/a/b'), '/')
+})
+
+t.test('a route without tls follows the certificate of its host', async (t) => {
+  const tls = { secret: 'pem' }
+  for (const [secure, plain, expected] of [
+    [{ host: 'x.a.test' }, { host: 'x.a.test' }, true],
+    [{ host: 'x.a.test' }, { host: 'x.a.test', redirect: false }, false],
+    [{ host: 'x.a.test', redirect: false }, { host: 'x.a.test' }, false],
+    [{ host: 'x.a.test', redirect: false }, { host: 'x.a.test', redirect: true }, true],
+    [{ host: '*.a.test' }, { host: 'x.a.test' }, true],
+    [{ host: 'x.a.test', path: '/shop' }, {}, true],
+    [{}, {}, true],
+    [{}, { host: 'x.a.test' }, false],
+    [{ host: 'y.a.test' }, { host: 'x.a.test', redirect: true }, false],
+  ] as const) {
+    const index = new RouteIndex(
+      resolve([
+        { ...secure, tls },
+        { ...plain, path: '/api' },
+      ]).routes ?? [],
+    )
+    const route = index.find('x.a.test', '/api')
+    t.equal(route && index.redirects('x.a.test', route), expected, JSON.stringify([secure, plain]))
+  }
 })

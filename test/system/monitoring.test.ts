@@ -1,9 +1,11 @@
 import { spawnSync } from 'node:child_process'
+import { connect } from 'node:net'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { createPeer, type Peer } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { unusedPort } from '../support/reach.js'
+import { sendRaw } from '../support/web.js'
 
 const monitoring = { listen: '127.0.0.1:0' }
 const first = await createPeer({ monitoring })
@@ -42,6 +44,18 @@ t.test('bad settings and unknown paths are refused', async (t) => {
   t.equal((await get(first, '/')).status, 404)
 })
 
+t.test('idle connections make room for a probe', async (t) => {
+  const [host, port] = String(worker.monitoring?.address).split(':')
+  const idle = Array.from({ length: 300 }, () =>
+    connect(Number(port), host)
+      .on('error', () => undefined)
+      .resume(),
+  )
+  t.teardown(() => idle.map((socket) => socket.destroy()))
+  await eventually('the surplus is closed', () => idle.filter(({ closed }) => closed).length >= 300 - 256)
+  t.match(await sendRaw(host as string, Number(port), 'GET /livez HTTP/1.0\r\n\r\n'), 'HTTP/1.1 200')
+})
+
 t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
   const listen = `127.0.0.1:${await unusedPort()}`
   const [asked, answer] = [deferred<void>(), deferred<string>()]
@@ -53,6 +67,7 @@ t.test('a starting peer is live but not ready, and a stopped peer closes the por
   await asked.promise
   for (const path of ['livez', 'metrics']) t.equal((await fetch(`http://${listen}/${path}`)).status, 200)
   t.strictSame(await (await fetch(`http://${listen}/readyz`)).json(), { ok: false, reasons: ['the peer is starting'] })
+  t.equal((await fetch(`http://${listen}/servingz`)).status, 503)
   answer.resolve(await first.invite('worker'))
   const peer = await starting
   t.strictSame(await (await get(peer, '/readyz')).json(), { ok: true, reasons: [] })
