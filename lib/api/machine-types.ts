@@ -3,21 +3,27 @@ import type { Call, List } from './types.js'
 
 /** Turns commands into bytes and back. */
 export interface Codec<C> {
+  /**
+   * A whole number from 1. Raise it with every change of what `apply` does, or of the format of commands or snapshots.
+   * No copy then replays commands that another version has applied.
+   */
+  readonly version?: number
   encode(command: C): Uint8Array
-  decode(bytes: Uint8Array): C
+  /** `version` is that of the codec that encoded the command, if it had one. It is never above this codec's. */
+  decode(bytes: Uint8Array, version?: number): C
 }
 
 /** An app's state in memory. Every manager applies the same commands `C` in the same order to its own copy. */
 export interface StateMachine<C, R, Q = unknown, A = unknown> {
   readonly codec: Codec<C>
   /** Must be synchronous and deterministic: no clock, no randomness, no I/O. The result or the exception goes to the proposer. */
-  apply(command: C, at: { readonly index: number; readonly term: number }): R
+  apply(command: C, at: { readonly index: number; readonly term: number; readonly version?: number }): R
   /** Answers `Replicated.query`. Must be synchronous and leave the state unchanged. */
   query?(message: Q): A
   /** Yields the whole state. No command is applied until the iteration ends. */
   snapshot(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
-  /** Replaces the whole state. It receives the chunks as `snapshot` yielded them. */
-  restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
+  /** Replaces the whole state. It receives the chunks as `snapshot` yielded them, and the version of that code. */
+  restore(chunks: AsyncIterable<Uint8Array>, from?: { readonly version?: number }): Promise<void>
 }
 
 export interface ReadOptions extends Call {
@@ -32,7 +38,7 @@ export interface ReadOptions extends Call {
 export interface Replicated<C, R, Q = unknown, A = unknown> {
   /**
    * Replicates a command, and resolves with the result of `apply`.
-   * @throws ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (the leader lacks the machine, or a manager is too old),
+   * @throws ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION (no manager has the machine in this version, or a manager is too old),
    * ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
    */
   propose(command: C, o?: Call): Promise<R>
@@ -43,7 +49,7 @@ export interface Replicated<C, R, Q = unknown, A = unknown> {
    */
   read<T>(look: () => T, o?: ReadOptions): Promise<T>
   /**
-   * Sends plain data to the `query` method of the leader's copy. Linearizable, and available to every peer and client.
+   * Sends plain data to the `query` method of a working copy. Linearizable, and available to every peer and client.
    * @throws ERR_SKEIN_MACHINE_FAILED, ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION (not plain data), ERR_SKEIN_NO_QUORUM,
    * ERR_SKEIN_TIMEOUT
    */
@@ -59,6 +65,8 @@ export interface MachineInfo {
   /** The commands since the checkpoint, and their size. */
   readonly tailCommands: number
   readonly tailBytes: number
+  /** The version of the code that applies commands now. */
+  readonly version?: number
 }
 
 export interface Machines {

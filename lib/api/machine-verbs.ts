@@ -7,7 +7,7 @@ import type { List } from './types.js'
 export interface MachineVerbs {
   /** `index` is the command's place in the log. */
   'machines.propose': [
-    { readonly name: string; readonly command: Uint8Array },
+    { readonly name: string; readonly command: Uint8Array; readonly version?: number },
     { readonly index: number; readonly answer: MachineAnswer },
   ]
   /** `message` is encoded plain data. */
@@ -31,7 +31,11 @@ const name = v.custom<string>(isMachineName, machineNameWords)
 const message = v.pipe(v.instance(Uint8Array), v.maxLength(messageBytesMax))
 
 export const machineSchemas = {
-  'machines.propose': v.strictObject({ name, command: message }),
+  'machines.propose': v.strictObject({
+    name,
+    command: message,
+    version: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
+  }),
   'machines.query': v.strictObject({ name, message }),
   'machines.list': v.strictObject({}),
   'machines.remove': v.strictObject({ name }),

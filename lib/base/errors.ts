@@ -83,7 +83,7 @@ export interface ErrorDetail {
   /** An app's state machine failed in `step`. With `apply` and `result`, the command is in the log. `code` is that of the app's error. */
   ERR_SKEIN_MACHINE_FAILED: {
     readonly machine: string
-    readonly step: 'encode' | 'decode' | 'apply' | 'query' | 'result' | 'snapshot' | 'restore'
+    readonly step: 'encode' | 'decode' | 'apply' | 'query' | 'result' | 'snapshot' | 'restore' | 'replay'
     readonly code?: string
   }
   /** No driver of this name on the peer. */

@@ -5,7 +5,7 @@ import type { ControlCaller } from '../api/control.js'
 import type { Codec, ReadOptions, Replicated } from '../api/machine-types.js'
 import type { MachineAnswer } from '../api/machine-verbs.js'
 import type { Clock } from '../base/clock.js'
-import { SkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
 import { messageBytesMax } from '../model/machine.js'
 import { machineFailed, wordsOf } from './failure.js'
 import type { OwnMachines } from './own-machines.js'
@@ -30,11 +30,11 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
     async propose(command, o) {
       const head = headOf('propose', o)
       const left = countdown(clock, head)
-      const { index, answer } = await caller.call(
-        'machines.propose',
-        { name, command: encodedCommand(name, codec, command) },
-        head,
-      )
+      const { version } = codec
+      const params = { name, command: encodedCommand(name, codec, command), ...(version !== undefined && { version }) }
+      const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
+        throw version !== undefined && isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? versionUnknown(name, error) : error
+      })
       const own = await ownResult(world, name, index, left())
       // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.
       const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
@@ -93,6 +93,12 @@ async function ownResult({ own }: HandleWorld, name: string, index: number, wait
   } catch {
     return undefined // the command is committed, so the leader's answer stands
   }
+}
+
+/** A manager of an earlier release does not know the parameter. */
+function versionUnknown(name: string, cause: unknown): SkeinError {
+  const words = `codec.version of machine ${name}: this needs every manager to understand level 5; upgrade the managers, then try again`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' }, { cause })
 }
 
 function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {

@@ -5,9 +5,9 @@
  * @module
  */
 export { checkMachines } from './check-machine.js'
-export type { Copy } from './copy.js'
+export { briefRestoreMs, type Copy, type CopyReport } from './copy.js'
 export { machineFailed, wordsOf } from './failure.js'
 export { OwnMachines } from './own-machines.js'
-export { decodePlain, ownBytes } from './plain-data.js'
+export { decodePlain } from './plain-data.js'
 export { replicationOver } from './replication.js'
 export { answerOf, resultOf } from './results.js'

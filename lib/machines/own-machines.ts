@@ -18,7 +18,7 @@ export interface OwnMachinesWorld {
 }
 
 /** What the copies need of a running manager. */
-export interface Replica {
+export interface Replica extends Pick<Source, 'refresh'> {
   readonly store: Pick<Store, 'view' | 'onMachines'>
   /** Resolves when the tables include every write committed before the call. */
   confirm(wait: Wait): Promise<void>
@@ -66,10 +66,11 @@ export class OwnMachines {
    * Starts the copies on a manager's tables. Returns a function that stops them.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if another peer of this process runs one of the objects
    */
-  attach({ store, confirm }: Replica): () => void {
+  attach(replica: Replica): () => void {
     for (const { name, machine } of this.#copies.values()) if (inUse.has(machine)) throw sharedObject(name)
     const ended = new AbortController()
-    const attached = { store, confirm, view: () => store.view(), ended: ended.signal }
+    const { store } = replica
+    const attached = { ...replica, view: () => store.view(), ended: ended.signal }
     setMaxListeners(0, ended.signal)
     this.#attached = attached
     for (const copy of this.#copies.values()) start(copy, attached)

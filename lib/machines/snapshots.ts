@@ -59,10 +59,15 @@ export async function takeSnapshot(
 }
 
 /** Replaces the app's state, and returns the results that the checkpoint holds. @throws what the app throws */
-export async function restoreSnapshot(machine: AnyMachine, pieces: readonly Uint8Array[], clock: Clock): Promise<Results> {
+export async function restoreSnapshot(
+  machine: AnyMachine,
+  pieces: readonly Uint8Array[],
+  clock: Clock,
+  version?: number,
+): Promise<Results> {
   const chunks = chunksOf(pieces)
   const results = Results.load(chunks.next().value as Buffer)
-  await machine.restore(inTurns(chunks, clock))
+  await machine.restore(inTurns(chunks, clock), version === undefined ? {} : { version })
   return results
 }
 

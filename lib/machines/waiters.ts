@@ -50,6 +50,10 @@ export class Waiters {
     })
   }
 
+  get isEmpty(): boolean {
+    return this.#byIndex.size === 0
+  }
+
   /** Releases the calls that wait for exactly this index, at a cost that does not depend on the others. */
   releaseAt(index: number): void {
     const waiters = this.#byIndex.get(index)

@@ -34,6 +34,7 @@ import { foundingOps } from './joining/founding-ops.js'
 import { joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { LeaseKeeper } from './leases/lease-keeper.js'
+import { MachineHub } from './machines/hub.js'
 import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
@@ -62,6 +63,7 @@ export class Manager {
   readonly store: Store
   readonly raft: RaftRunner
   readonly links: RaftLinks
+  readonly machines: MachineHub
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
   readonly #join: JoinServer
@@ -105,6 +107,15 @@ export class Manager {
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
     this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
     this.#proxies = new Proxies(() => store.view(), clock, options.askProxy)
+    this.machines = new MachineHub({
+      ...options,
+      store,
+      raft,
+      managers: () => this.managers().map((each) => each.node),
+      leading: () => this.leading,
+      leaderNode: () => this.leaderNode(),
+      term: () => this.term,
+    })
     this.control = new ControlServer(this.#controlWorld())
     this.#join = new JoinServer({
       store,
@@ -180,6 +191,7 @@ export class Manager {
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
     this.#firstElection.stop()
+    this.machines.stop()
     await this.#endLeadership()
     const world = this.#departureWorld()
     if (next === 'never') await leaveForGood(world)
@@ -567,7 +579,7 @@ export class Manager {
       clock: o.clock,
       store: this.store,
       logger: o.logger,
-      machines: o.machines,
+      machineRouter: this.machines.router,
       engines: this.#engines,
       proxies: this.#proxies,
       acmeFailure: (host) => this.#acme?.failureOf(host),

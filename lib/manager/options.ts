@@ -7,6 +7,7 @@ import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { DispatcherWorld, Membership } from '../dispatcher/index.js'
+import type { OwnMachines } from '../machines/index.js'
 import type { Access } from '../model/access.js'
 import type { AcmeOptions } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
@@ -34,7 +35,8 @@ export interface FoundingMember {
   readonly isEphemeral?: boolean
 }
 
-export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream' | 'machines'> {
+export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
+  readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly node: string
   readonly cluster: string
   readonly raftId: number

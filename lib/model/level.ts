@@ -76,6 +76,7 @@ const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'machine.piece': 4,
   'machine.switch': 4,
   'machine.remove': 4,
+  'machine.digest': 5,
   'kv.check': 3,
   'kv.lifetime': 3,
   'kv.increment': 3,
@@ -131,6 +132,8 @@ function needsOf(op: Op): { readonly what: string; readonly level: number }[] {
   const needs: { what: string; level: number }[] = [
     { what: op.op, level: Math.max(levelNeeded[op.op] ?? 1, 'engine' in op ? 3 : 1) },
   ]
+  if (op.op.startsWith('machine.') && 'version' in op && 'name' in op)
+    needs.push({ what: `codec.version of machine ${op.name}`, level: 5 })
   if ('spec' in op) {
     const { path, level } = newestFieldOf(op.spec)
     needs.push({ what: `${path} of ${op.spec.name}`, level })

@@ -30,6 +30,21 @@ export interface Machine {
   readonly endPage: number
   readonly tailCommands: number
   readonly tailBytes: number
+  /** The version of the code that applies the tail. It changes only while the tail is empty. Absent without versions. */
+  readonly version?: number
+  readonly digest?: Digest
+}
+
+/** The first level with digests and versions. */
+export const digestLevel = 5
+
+/** What the commands after `from` up to `to` gave on the manager that acknowledged them. */
+export interface Digest {
+  readonly from: number
+  readonly to: number
+  readonly value: number
+  /** The manager's name. */
+  readonly by: string
 }
 
 export interface Checkpoint {
@@ -39,19 +54,23 @@ export interface Checkpoint {
   readonly index: number
   readonly pieces: number
   readonly sizeBytes: number
+  /** The version of the code that took the snapshot. */
+  readonly version?: number
 }
 
 export interface MachineCommand {
   readonly index: number
   readonly term: number
   readonly data: Uint8Array
+  /** The version of the codec that encoded the command. At most the machine's. */
+  readonly version?: number
 }
 
 export type MachineOp =
   /** Creates the record unless it exists. */
-  | { readonly op: 'machine.open'; readonly name: string }
+  | { readonly op: 'machine.open'; readonly name: string; readonly version?: number }
   /** Appends a command to the tail. The outcome's `result` is the machine's id. */
-  | { readonly op: 'machine.append'; readonly name: string; readonly data: Uint8Array }
+  | { readonly op: 'machine.append'; readonly name: string; readonly data: Uint8Array; readonly version?: number }
   /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
   | {
       readonly op: 'machine.piece'
@@ -62,7 +81,16 @@ export type MachineOp =
       readonly data: Uint8Array
     }
   /** Switches to the pending checkpoint, and drops the commands that it includes. */
-  | { readonly op: 'machine.switch'; readonly name: string; readonly checkpoint: string; readonly pieces: number }
+  | {
+      readonly op: 'machine.switch'
+      readonly name: string
+      readonly checkpoint: string
+      readonly pieces: number
+      readonly version?: number
+    }
+  /** Lets another version apply the next commands; 0 is code without one. Refused unless the tail is empty. */
+  | { readonly op: 'machine.version'; readonly name: string; readonly version: number }
+  | { readonly op: 'machine.digest'; readonly name: string; readonly digest: Digest }
   | { readonly op: 'machine.remove'; readonly name: string }
 
 export const machineNameWords = 'expected 1 to 63 letters, digits, dots, dashes or underscores, the first a letter or digit'

@@ -119,7 +119,11 @@ export class ManagerPart {
   start(): void {
     const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#world
     const { manager } = this
-    this.#detachMachines = this.#world.machines.attach({ store: manager.store, confirm: (wait) => manager.raft.read(wait) })
+    this.#detachMachines = this.#world.machines.attach({
+      store: manager.store,
+      confirm: (wait) => manager.raft.read(wait),
+      refresh: (name) => manager.machines.refresh(name),
+    })
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)

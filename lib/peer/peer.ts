@@ -497,6 +497,7 @@ class RunningPeer implements Peer {
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
     await this.#coordinator.stop(deserted)
+    if (failure === undefined) await this.#state.usableManager?.machines.close(deserted)
     this.#state.agent?.announceStop()
     if (failure === undefined && this.#coordinator.hasLeaderWork)
       await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted)

@@ -148,6 +148,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'agent.logs': managers,
   'agent.proxy': managers,
   'agent.task': managers,
+  'machine.call': managers,
   'raft.snapshot': managers,
 }
 

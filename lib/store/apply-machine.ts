@@ -19,7 +19,7 @@ const pageCommandsMax = 32
 /** A page is one row of a snapshot. Only a page with a single command may be larger. */
 const pageBytesMax = 256 * 1024
 
-export function openMachine(draft: Draft, { name }: OpOf<'machine.open'>): void {
+export function openMachine(draft: Draft, { name, version: own }: OpOf<'machine.open'>): void {
   const { tables, version } = draft
   if (tables.machines.get(name) !== undefined) return
   const size = tables.machines.count('machine') + 1
@@ -28,15 +28,17 @@ export function openMachine(draft: Draft, { name }: OpOf<'machine.open'>): void 
     throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
   }
   const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
-  write(draft, { name, id: version, lastIndex: version, checkpoint: undefined, pending: undefined, ...tail })
+  write(draft, { name, id: version, lastIndex: version, checkpoint: undefined, pending: undefined, ...tail, ...versioned(own) })
 }
 
-export function appendCommand(draft: Draft, { name, data }: OpOf<'machine.append'>): void {
+export function appendCommand(draft: Draft, { name, data, version }: OpOf<'machine.append'>): void {
   const machine = machineOf(draft, name)
   if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
+  if ((version ?? 0) > (machine.version ?? 0))
+    throw outOfStep(name, 'it has just returned to an older version; send a new request')
   const refusal = refuseFullTail(machine, data)
   if (refusal !== undefined) throw refusal
-  const command = { index: draft.version, term: draft.term, data }
+  const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
   const last = draft.tables.machines.page(name, machine.endPage - 1)
   const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
   const endPage = fits ? machine.endPage : machine.endPage + 1
@@ -71,12 +73,34 @@ export function addPiece(draft: Draft, { name, checkpoint: id, index, number, da
   write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
 }
 
-export function switchCheckpoint(draft: Draft, { name, checkpoint: id, pieces }: OpOf<'machine.switch'>): void {
+export function switchCheckpoint(draft: Draft, { name, checkpoint: id, pieces, version }: OpOf<'machine.switch'>): void {
   const machine = machineOf(draft, name)
   const { pending } = machine
   if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
+  // The copies that apply the tail could not restore it.
+  if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
   dropPieces(draft, name, machine.checkpoint)
-  write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint: pending, pending: undefined })
+  const checkpoint = { ...pending, ...versioned(version) }
+  write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
+}
+
+export function setVersion(draft: Draft, { name, version }: OpOf<'machine.version'>): void {
+  const { version: was = 0, ...machine } = machineOf(draft, name)
+  if (version === was) return
+  if (machine.tailCommands > 0) throw outOfStep(name, 'its version changes only directly after a checkpoint')
+  if (version < (machine.checkpoint?.version ?? 0)) throw outOfStep(name, 'a newer version has written its state')
+  write(draft, { ...machine, ...versioned(version) })
+}
+
+/** Skips a digest that a later one has overtaken, or that belongs to a removed machine of this name. */
+export function recordDigest(draft: Draft, { name, digest }: OpOf<'machine.digest'>): void {
+  const machine = machineOf(draft, name)
+  if (digest.from >= machine.id && digest.to <= machine.lastIndex && digest.to >= (machine.digest?.to ?? 0))
+    write(draft, { ...machine, digest })
+}
+
+function versioned(version: number | undefined): { readonly version?: number } {
+  return version === undefined || version === 0 ? {} : { version }
 }
 
 export function removeMachine(draft: Draft, { name }: OpOf<'machine.remove'>): void {

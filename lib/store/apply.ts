@@ -9,7 +9,15 @@ import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply
 import { markPreDeployed, startJob } from './apply-job.js'
 import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
 import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './apply-lease.js'
-import { addPiece, appendCommand, openMachine, removeMachine, switchCheckpoint } from './apply-machine.js'
+import {
+  addPiece,
+  appendCommand,
+  openMachine,
+  recordDigest,
+  removeMachine,
+  setVersion,
+  switchCheckpoint,
+} from './apply-machine.js'
 import { createNetwork, removeNetwork } from './apply-network.js'
 import {
   certifyNode,
@@ -102,6 +110,8 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'machine.append': appendCommand,
   'machine.piece': addPiece,
   'machine.switch': switchCheckpoint,
+  'machine.version': setVersion,
+  'machine.digest': recordDigest,
   'machine.remove': removeMachine,
   'network.create': createNetwork,
   'network.remove': removeNetwork,

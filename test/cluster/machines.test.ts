@@ -134,9 +134,9 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
   t.equal(await b.ledger.propose(ada), count + 1)
 })
 
-t.test('a leader that lacks the machine refuses with the remedy, and serves once it is named', async (t) => {
+t.test('if no manager has the machine, the leader refuses with the remedy, and serves once it is named', async (t) => {
   const bare = await startPeer(t, { name: 'bare' })
-  const b = await start(t, { join: await bare.invite('manager') })
+  const b = await start(t, { join: await bare.invite('worker') })
   const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /the leader, bare, does not have it; name it in createPeer/ }
   await t.rejects(b.ledger.propose(ada, { deadlineMs: 600 }), refusal)
   const proposed = b.ledger.propose(ada)
@@ -149,7 +149,7 @@ t.test('a cluster of an earlier release takes a command as soon as it is upgrade
   cpSync(new URL('../../../test/data/format-3', import.meta.url), dir, { recursive: true })
   const { peer, ledger } = await start(t, { dir, drivers: [] })
   t.equal(await ledger.propose(ada), 1)
-  t.equal(peer.status().level, 4)
+  t.equal(peer.status().level, 5)
 })
 
 t.test('two machines are separate, and one can be removed', async (t) => {

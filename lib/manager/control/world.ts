@@ -6,7 +6,6 @@ import type { AskTask } from '../../api/task-access.js'
 import type { CertificateAuthority, Endpoint, LogLine, Status, Why } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
-import type { OwnMachines } from '../../machines/index.js'
 import type { RegistryLogin } from '../../model/image.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Secret } from '../../model/secret.js'
@@ -14,6 +13,7 @@ import type { Task as TaskRecord } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
+import type { Router } from '../machines/router.js'
 import type { LeaseWorld } from './lease-verbs.js'
 import type { LiveFacts } from './present.js'
 
@@ -21,7 +21,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger
-  readonly machines: Pick<OwnMachines, 'get' | 'named'>
+  readonly machineRouter: Pick<Router, 'propose' | 'query'>
   readonly engines: Engines
   readonly proxies: Proxies
   /** Why the last ACME order for the host failed. Only the leader knows. */

@@ -1,17 +1,19 @@
 /** Writes the checkpoints of an app's machines through the log. Proposals drive it, so an idle leader does nothing. */
 import { nanoid } from 'nanoid'
 import type { Clock } from '../../base/clock.js'
-import { isSkeinError, messageOf } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Copy } from '../../machines/index.js'
 import { isCheckpointDue, type MachineOp } from '../../model/machine.js'
-import type { Store } from '../../store/store.js'
+import type { Accepted, Store, SubmitOptions } from '../../store/store.js'
 
 export interface CheckpointWorld {
-  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly store: Pick<Store, 'view'>
   readonly clock: Clock
   readonly logger: Logger
-  /** Aborts when this manager's current leadership ends. */
+  /** Writes through the leader, and resolves once this manager's tables include the write. */
+  submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted>
+  /** Aborts when this manager's role changes. */
   term(): AbortSignal
 }
 
@@ -61,17 +63,32 @@ export class Checkpoints {
     const { name } = copy
     const record = store.view().machines.get(name)
     if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
-    const isDue = record.checkpoint === undefined || isCheckpointDue(record)
+    const isDue = copy.isCurrent && (record.checkpoint === undefined || isCheckpointDue(record))
     if (!isDue || clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)) return undefined
-    const writing = this.#attempt(copy).finally(() => this.#writing.delete(name))
-    this.#writing.set(name, writing)
+    return this.#start(copy)
+  }
+
+  /** Resolves once a checkpoint includes the commands from before the call, or was abandoned. @throws ERR_SKEIN_MACHINE_FAILED */
+  async flush(copy: Copy): Promise<void> {
+    const { name, lastIndex } = copy
+    const isDone = (): boolean => (this.#world.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
+    await this.#writing.get(name)
+    if (!isDone()) await (this.#writing.get(name) ?? this.#start(copy))
+    const why = isDone() ? undefined : this.failureOf(name)
+    if (why !== undefined) throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: name, step: 'snapshot' })
+  }
+
+  #start(copy: Copy): Promise<void> {
+    const writing = this.#attempt(copy).finally(() => this.#writing.delete(copy.name))
+    this.#writing.set(copy.name, writing)
     return writing
   }
 
   async #open(copy: Copy): Promise<void> {
-    const { store } = this.#world
+    const { store, submit } = this.#world
     const { name } = copy
-    if (store.view().machines.get(name) === undefined) await store.submit([{ op: 'machine.open', name }], { by: 'leader' })
+    if (store.view().machines.get(name) === undefined)
+      await submit([{ op: 'machine.open', name, ...versionOf(copy) }], { by: 'leader' })
     await this.look(copy)
   }
 
@@ -92,15 +109,20 @@ export class Checkpoints {
   }
 
   async #write(copy: Copy): Promise<void> {
-    const { store, term } = this.#world
+    const { submit, term } = this.#world
     const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
     const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
     const sent: Promise<unknown>[] = []
     for (const [number, data] of pieces.entries()) {
       const ops: MachineOp[] = [{ op: 'machine.piece', name, checkpoint, index, number, data }]
-      if (number === pieces.length - 1) ops.push({ op: 'machine.switch', name, checkpoint, pieces: pieces.length })
-      sent.push(store.submit(ops, { by: 'leader', signal }))
+      if (number === pieces.length - 1)
+        ops.push({ op: 'machine.switch', name, checkpoint, pieces: pieces.length, ...versionOf(copy) })
+      sent.push(submit(ops, { by: 'leader', signal }))
       if (sent.length === piecesAtOnce || number === pieces.length - 1) await Promise.all(sent.splice(0))
     }
   }
+}
+
+function versionOf({ version }: Copy): { readonly version?: number } {
+  return version === 0 ? {} : { version }
 }

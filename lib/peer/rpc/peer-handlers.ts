@@ -130,6 +130,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     return world.localLogs(task, readStreamParams('logs', request), signal)
   })
   handlers.set('ingress.ticket', async (value, { identity }) => world.ingress().issueTicket(identity.node, value))
+  handlers.set('machine.call', (value, { signal }) => manager().machines.answer(value, signal))
   handlers.set('raft.snapshot', async (value) => {
     const { from, piece } = read(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)

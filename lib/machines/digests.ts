@@ -1,0 +1,58 @@
+/** Digests of what `apply` gave, over any range of the recent commands. Pure. */
+import { crc32 } from 'node:zlib'
+import { encodePlain } from './plain-data.js'
+import type { Result } from './results.js'
+
+/** Keeps running sums, so that copies which restored different checkpoints can compare the commands that both applied. */
+export class Digests {
+  /** The index before the first command that is kept, then the index of each command. */
+  #indexes: number[]
+  #sums = [0]
+
+  constructor(fromIndex: number) {
+    this.#indexes = [fromIndex]
+  }
+
+  /** The earliest index from which `between` can begin. */
+  get fromIndex(): number {
+    return this.#indexes[0] as number
+  }
+
+  add(index: number, result: Result): void {
+    this.#indexes.push(index)
+    this.#sums.push(((this.#sums.at(-1) as number) + hashOf(index, result)) >>> 0)
+  }
+
+  /** The digest of the commands after `from` up to `to`. Undefined unless this copy has applied them all. */
+  between(from: number, to: number): number | undefined {
+    if (from < this.fromIndex || to > (this.#indexes.at(-1) as number)) return undefined
+    return ((this.#sums[this.#placeOf(to)] as number) - (this.#sums[this.#placeOf(from)] as number)) >>> 0
+  }
+
+  forgetUpTo(index: number): void {
+    const place = this.#placeOf(index)
+    if (place === 0) return
+    this.#indexes = this.#indexes.slice(place)
+    this.#sums = this.#sums.slice(place)
+  }
+
+  /** The last place whose index is at most `index`, or 0. */
+  #placeOf(index: number): number {
+    let [low, high] = [0, this.#indexes.length - 1]
+    while (low < high) {
+      const middle = Math.ceil((low + high) / 2)
+      if ((this.#indexes[middle] as number) <= index) low = middle
+      else high = middle - 1
+    }
+    return low
+  }
+}
+
+/** Leaves out an error's message, which may differ between versions of Node. */
+function hashOf(index: number, result: Result): number {
+  const code = result.type === 'threw' ? result.code : ''
+  const sum = crc32(result.type === 'value' ? encodePlain(result.value) : `${result.type} ${code}`, index >>> 0)
+  // CRC is linear. Without mixing, the changes of several results could cancel out in the sum.
+  const mixed = Math.imul(sum ^ (sum >>> 16), 0x9e3779b1)
+  return (mixed ^ (mixed >>> 15)) >>> 0
+}

@@ -1,0 +1,58 @@
+/** What managers ask each other about a machine, with the method `machine.call`. */
+import type { CallHead } from '../../api/control.js'
+import type { MachineAnswer, MachineVerbs } from '../../api/machine-verbs.js'
+import type { CopyReport } from '../../machines/index.js'
+import type { MachineOp } from '../../model/machine.js'
+import type { Accepted } from '../../store/index.js'
+import { machineOpReaders } from '../../store/machine-codec.js'
+import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../wire/decode.js'
+
+/** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the answer is null. */
+interface Serve {
+  readonly name: string
+  readonly isLastResort: boolean
+}
+
+export interface MachineCalls {
+  /** From the leader. Null if the manager lacks the machine. */
+  report: [{ readonly name: string }, CopyReport | null]
+  propose: [Serve & MachineVerbs['machines.propose'][0], MachineVerbs['machines.propose'][1] | null]
+  query: [Serve & MachineVerbs['machines.query'][0], MachineAnswer | null]
+  /** Writes a checkpoint that includes every command so far. */
+  checkpoint: [{ readonly name: string }, null]
+  /** To the leader. */
+  write: [{ readonly ops: readonly MachineOp[] }, Accepted]
+  /** Asks for a checkpoint by the version that applied the tail. `none`: no running manager has that version. */
+  refresh: [{ readonly name: string }, 'done' | 'none']
+}
+
+export type MachineCall = keyof MachineCalls
+
+export type MachineRequest = Pick<CallHead, 'requestId' | 'deadlineMs' | 'by'> &
+  { [Type in MachineCall]: { readonly type: Type } & MachineCalls[Type][0] }[MachineCall]
+
+/** Sends a request to a manager, which may be this one. */
+export type Ask = <Type extends MachineCall>(
+  node: string,
+  type: Type,
+  params: MachineCalls[Type][0],
+  head: CallHead,
+) => Promise<MachineCalls[Type][1]>
+
+const head = { requestId: string, deadlineMs: number, by: optional(string) }
+const named = object({ ...head, name: string })
+const serve = { ...head, name: string, isLastResort: boolean }
+
+const reader = tagged('type', {
+  report: named,
+  propose: object({ ...serve, command: bytes, version: optional(natural) }),
+  query: object({ ...serve, message: bytes }),
+  checkpoint: named,
+  write: object({ ...head, ops: array(tagged('op', machineOpReaders)) }),
+  refresh: named,
+})
+
+/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+export function readMachineRequest(value: unknown): MachineRequest {
+  return read(reader, value, 'machine.call')
+}

@@ -1,0 +1,211 @@
+/** State machines while the app's code changes: versions, digests, and managers without a working copy. */
+import { cpSync } from 'node:fs'
+import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
+import { silentLogger } from '../../lib/base/logger.js'
+import { connect, createPeer, makeFoundingToken, type Peer, type StateMachine } from '../../lib/index.js'
+import { eventually, freePorts, freshDir, quick, type Teardown } from './support.js'
+
+t.setTimeout(300_000)
+
+const json = {
+  encode: (value: number) => Buffer.from(JSON.stringify(value)),
+  decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()) as number,
+}
+
+/** One release of the app. Its `apply` keeps `fee` of each amount. */
+interface Code {
+  readonly version?: number
+  readonly fee: number
+}
+
+class Till implements StateMachine<number, number, null, number> {
+  sum = 0
+  isBroken = false
+  readonly codec
+  readonly #fee: number
+  /** Not part of the state: the versions that this object was told of. */
+  readonly seen = new Set<string>()
+
+  constructor({ version, fee }: Code) {
+    this.#fee = fee
+    const decode = (bytes: Uint8Array): number => {
+      if (this.isBroken) throw new Error('unknown command')
+      return json.decode(bytes)
+    }
+    this.codec = { ...json, decode, ...(version !== undefined && { version }) }
+  }
+  apply(amount: number, { version }: { readonly version?: number }): number {
+    this.seen.add(`command ${version}`)
+    this.sum += amount - this.#fee
+    return this.sum
+  }
+  query(): number {
+    return this.sum
+  }
+  *snapshot() {
+    yield json.encode(this.sum)
+  }
+  async restore(chunks: AsyncIterable<Uint8Array>, from?: { readonly version?: number }): Promise<void> {
+    this.seen.add(`checkpoint ${from?.version}`)
+    for await (const chunk of chunks) this.sum = json.decode(chunk)
+  }
+}
+
+async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
+  const seeds = (await freePorts(codes.length)).map((port) => `127.0.0.1:${port}`)
+  const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
+  const dirs = codes.map(() => freshDir(t))
+  const errors: string[] = []
+  const logger = { ...silentLogger, error: (_: object, words: string) => void errors.push(words) }
+  const apps: { readonly peer: Peer; readonly till: Till }[] = []
+  const deploy = async (at: number, code: Code | undefined, dir = dirs[at] as string): Promise<void> => {
+    await apps[at]?.peer.stop()
+    const till = new Till(code ?? { fee: 0 })
+    const options = { join, expect: codes.length, listen: seeds[at] as string, name: `m${at}`, dir, timing: quick, logger }
+    apps[at] = { peer: await createPeer({ ...options, machines: code === undefined ? {} : { till } }), till }
+  }
+  await Promise.all(codes.map((code, at) => deploy(at, code)))
+  const app = (at: number) => apps[at] as (typeof apps)[number]
+  const handle = (at: number) => app(at).peer.replicate<number, number, null, number>('till', app(at).till)
+  return {
+    join,
+    dirs,
+    errors,
+    app,
+    deploy,
+    propose: async (at: number, amount: number) => await (await handle(at)).propose(amount),
+    read: async (at: number) => await (await handle(at)).read(() => app(at).till.sum),
+    leader: () => eventually('a leader', async () => apps.findIndex(({ peer }) => peer.leading) + 1).then((place) => place - 1),
+    [Symbol.asyncDispose]: async () => void (await Promise.all(apps.map(({ peer }) => peer.stop()))),
+  }
+}
+
+const [plain, v1, v2] = [{ fee: 0 }, { version: 1, fee: 0 }, { version: 2, fee: 1 }]
+const stopped = { code: 'ERR_SKEIN_MACHINE_FAILED', detail: { machine: 'till', step: 'replay' } }
+
+t.test('acknowledged state survives a rolling deploy under the traffic of an old client', async (t) => {
+  await using cluster = await deployment(t, [v1, v1, v1])
+  await using client = await connect(cluster.join, { logger: silentLogger })
+  const old = await client.replicate<number, number, null, number>('till', { codec: { ...json, version: 1 } })
+  const sums = [await old.propose(100)]
+  let isDeploying = true
+  const traffic = (async () => {
+    while (isDeploying) sums.push(await old.propose(100, { deadlineMs: 60_000 }))
+  })()
+  for (const at of [0, 1, 2]) {
+    await cluster.deploy(at, v2)
+    const least = sums.at(-1) as number
+    t.ok((await cluster.read(at)) >= least, `m${at} reads what was acknowledged`)
+  }
+  isDeploying = false
+  await traffic
+  sums.push(await old.propose(100))
+  t.match(sums.map((sum, at) => sum - (sums[at - 1] ?? 0)).join(' '), /^100( 100)*( 99)+$/, 'the fee begins once')
+  t.same(await Promise.all([0, 1, 2].map(cluster.read)), Array(3).fill(sums.at(-1)))
+  t.equal(await old.query(null), sums.at(-1))
+  t.ok(cluster.app(0).till.seen.has('command 1') && cluster.app(0).till.seen.has('checkpoint 1'))
+  t.match((await client.machines.list()).items, [{ name: 'till', version: 2 }])
+  t.notMatch(cluster.errors.join('\n'), /differ/)
+})
+
+t.test('a canary can be taken back until it sends a command; then the old copies stop and say so', async (t) => {
+  await using cluster = await deployment(t, [v1, v1, v1])
+  await cluster.propose(1, 100)
+  await cluster.deploy(0, v2)
+  t.equal(await cluster.propose(1, 100), 200)
+  t.equal(await cluster.read(0), 200)
+  await cluster.deploy(0, v1)
+  t.equal(await cluster.propose(0, 100), 300)
+  const old = await cluster.app(1).peer.replicate<number, number>('till', cluster.app(1).till)
+  await cluster.deploy(0, v2)
+  t.equal(await cluster.propose(0, 100), 399)
+  await t.rejects(
+    old.read(() => 0),
+    { ...stopped, message: /version 2 has changed the state, and the code here has version 1/ },
+  )
+  t.match(cluster.errors.join('\n'), /^machine till: version 2 has changed/)
+  t.equal(await old.propose(100), 498, 'its process still proposes')
+  await Promise.all([0, 1, 2].map((at) => cluster.app(at).peer.stop()))
+  await Promise.all([0, 1, 2].map((at) => cluster.deploy(at, { version: 3, fee: 0 })))
+  t.equal(await cluster.propose(2, 100), 598, 'all at once, to the old code under a new number')
+})
+
+t.test('after a crash, other code does not replay: it stops until the old code has left a checkpoint', async (t) => {
+  await using cluster = await deployment(t, [v1])
+  await cluster.propose(0, 100)
+  const { version } = await cluster.app(0).peer.machines.list()
+  await eventually('the digest', async () => (await cluster.app(0).peer.machines.list()).version > version)
+  const crashed = freshDir(t)
+  cpSync(cluster.dirs[0] as string, crashed, { recursive: true })
+  await cluster.deploy(0, v2, crashed)
+  await t.rejects(cluster.read(0), { ...stopped, message: /No running manager has version 1/ })
+  await cluster.deploy(0, { version: 1, fee: 1 }, crashed)
+  await t.rejects(cluster.read(0), { ...stopped, message: /copies differ/ }, 'changed code under the same version')
+  await cluster.deploy(0, v1, crashed)
+  await cluster.deploy(0, v2, crashed)
+  t.equal(await cluster.propose(0, 100), 199)
+})
+
+t.test('a first version takes over the state of code without one', async (t) => {
+  await using cluster = await deployment(t, [plain])
+  await cluster.propose(0, 100)
+  await cluster.deploy(0, v2)
+  await t.rejects(cluster.read(0), { ...stopped, message: /copies differ/ })
+  await cluster.deploy(0, v1)
+  t.equal(await cluster.propose(0, 100), 200)
+  await using client = await connect(cluster.join, { logger: silentLogger })
+  const early = await client.replicate('till', { codec: { ...json, version: 2 } })
+  await t.rejects(early.propose(1), { code: 'ERR_SKEIN_PRECONDITION', message: /has version 2, and no manager/ })
+  for (const version of [0, 1.5, '2'])
+    await t.rejects(client.replicate('till', { codec: { ...json, version: version as number } }), { message: /codec\.version/ })
+})
+
+t.test('copies without a version report a difference by name, and go on', async (t) => {
+  await using cluster = await deployment(t, [plain, plain, plain])
+  await cluster.propose(0, 100)
+  const leader = await cluster.leader()
+  t.same(cluster.errors, [])
+  const other = (leader + 1) % 3
+  await cluster.deploy(other, { fee: 1 })
+  await eventually('the report', async () => cluster.errors.length > 0)
+  t.match(cluster.errors, [/^machine till: copies differ: .* than it gave on m\d\./])
+  t.equal(await cluster.read(other), 99)
+})
+
+t.test('a leader whose restore hangs blocks nobody', async (t) => {
+  await using cluster = await deployment(t, [plain, plain, plain])
+  const leader = await cluster.leader()
+  const [hung, resumed] = [deferred(), deferred()]
+  cluster.app(leader).till.restore = () => {
+    hung.resolve()
+    return resumed.promise
+  }
+  const other = (leader + 1) % 3
+  const first = cluster.propose(other, 1)
+  await hung.promise
+  t.equal(await first, 1)
+  t.equal(await cluster.propose(other, 1), 2)
+  resumed.resolve()
+})
+
+t.test('a leader without a working copy passes calls to a manager that has one', async (t) => {
+  await using cluster = await deployment(t, [undefined, undefined, undefined])
+  const leader = await cluster.leader()
+  const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]
+  await cluster.deploy(second, plain)
+  const till = await cluster.app(second).peer.replicate<number, number, null, number>('till', cluster.app(second).till)
+  t.same(await Promise.all([1, 2, 3].map((amount) => till.propose(amount))), [1, 3, 6])
+  await cluster.deploy(third, plain)
+  await cluster.read(third)
+  t.equal(await till.propose(4, { requestId: 'once' }), 10)
+  await cluster.app(second).peer.stop()
+  t.equal(await cluster.propose(third, 5), 15)
+  await cluster.deploy(second, plain)
+  await cluster.read(second)
+  cluster.app(second).till.isBroken = true
+  t.equal(await cluster.propose(third, 5), 20)
+  await t.rejects(cluster.read(second), { code: 'ERR_SKEIN_MACHINE_FAILED' })
+  const again = await cluster.app(leader).peer.replicate<number, number, null, number>('till', { codec: json })
+  t.same([await again.propose(4, { requestId: 'once' }), await again.query(null)], [10, 20])
+})
