@@ -17,12 +17,12 @@ t.test('no command prints a control character or a line of the user', async (t) 
   world.state.kv.set(text, entryOf(text))
   for (const [line, ...words] of [
     ['service create -d --name old --', 'sh', text],
+    ['service inspect old'],
     ['service update old -d -- true'],
     ['service create -d --name', text, '--', 'x'],
     ['service inspect', text],
     ['service create --replicas', text],
     ['node label m1', `note=${text}`],
-    ['node inspect m1'],
     ['kv put', text, 'value'],
     ['kv ls --quiet'],
     ['kv ls --format json'],
