@@ -77,7 +77,7 @@ export type {
   WatchOptions,
   Why,
 } from './api/index.js'
-export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs } from './api/job-types.js'
+export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs, PastRun } from './api/job-types.js'
 export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './api/kv-types.js'
 export type { Codec, MachineInfo, Machines, ReadOptions, Replicated, Replication, StateMachine } from './api/machine-types.js'
 export type { DrainCall, Rollout, ServiceVersion } from './api/rollout-types.js'

@@ -16,6 +16,7 @@ import { requestDrain } from './drain.js'
 import type { Coordination } from './duty-types.js'
 import { events } from './events.js'
 import { follow } from './follow.js'
+import { type ChangeKind, goalAfter, kindOfWrite } from './goals.js'
 import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
 import { kvOver, type ProcessLease } from './kv.js'
@@ -83,8 +84,8 @@ export function clusterOver(
     return answer
   }
   /** Like `done`, but reads the service again after waiting. */
-  const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>): Promise<Service> => {
-    const service = await done(o, act, ({ id, specVersion }) => ({ type: 'converged', service: id, specVersion }))
+  const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
+    const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
   }
   const logs = (
@@ -114,8 +115,8 @@ export function clusterOver(
       )
     },
     replace: (ref, spec, version, o) => changed(o, () => call('services.replace', { ref, spec, version }, o, waiting)),
-    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting)),
-    restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting)),
+    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
+    restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
@@ -249,7 +250,8 @@ export function clusterOver(
     follow(goals, o) {
       warnings.bareNumber('follow', o, 'timeoutMs')
       refuseUnknown('follow', o, followOptions)
-      for (const goal of goals) refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion'])
+      for (const goal of goals)
+        refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun'])
       return follow(caller, clock, goals, o)
     },
     async why(url, o) {

@@ -8,11 +8,10 @@ import { pullingWords } from '../model/image.js'
 import { isUnderWay } from '../model/rollout.js'
 import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
-import { lastingRejectionOf } from './lasting-rejection.js'
-import { notConvergedText, type Outlook, outlookOfEnds, outlookOfService, restsText, trialLeftMs, trialMs } from './outlook.js'
-import { isAtWork, outlookInMode } from './outlook-modes.js'
+import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './outlook.js'
+import { isAtWork } from './outlook-modes.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from './read-tasks.js'
-import { failureOf, outlookInRollout } from './rollout-end.js'
+import { judgeService, type ServiceReading } from './service-reading.js'
 import type { Change, Followed, FollowOptions, Goal, Progress, Service, Task } from './types.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
@@ -104,6 +103,7 @@ class GoalTracker {
   #pulls = ''
   /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
   #rollingAtMs = Number.NEGATIVE_INFINITY
+  #hasSeenRollout = false
   /** The last reading of the service's tasks, and until when it may serve again. */
   #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
@@ -212,7 +212,7 @@ class GoalTracker {
   async #read(): Promise<Look> {
     switch (this.#goal.type) {
       case 'converged':
-        return await this.#readService(this.#goal.service, this.#goal.specVersion)
+        return await this.#readService(this.#goal)
       case 'removed':
         return await this.#readRemoved(this.#goal.service)
       case 'drained':
@@ -220,26 +220,28 @@ class GoalTracker {
     }
   }
 
-  async #readService(ref: string, awaited: number | undefined): Promise<Look> {
-    const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
+  async #readService(goal: ServiceReading['goal']): Promise<Look> {
+    const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
     const { items, stale, atMs } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? patienceMs) / 3
     const ownMs = this.#monitorMs ?? (policyMs === undefined && shortMs < trialMs ? shortMs : undefined)
-    const outlook = outlookInRollout(service, outlookInMode(service, items, outlookOfService), ownMs)
+    this.#hasSeenRollout ||= isUnderWay(service.rollout)
+    // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
+    const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
+    const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
+    const { outlook, failure } = await judgeService(this.#caller, reading)
     if (isUnderWay(service.rollout) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
-    const { exhausted, progress } = outlook
+    const { progress } = outlook
     return {
       outlook,
       isStale: stale,
       leaderMs: atMs,
       // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling.
       monitorMs: ownMs ?? Math.min(policyMs ?? trialMs, trialMs),
-      failure:
-        (await failureOf(this.#caller, service, items, { awaited, exhausted })) ??
-        (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, items)),
+      failure,
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
     }

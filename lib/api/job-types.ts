@@ -1,4 +1,5 @@
 /** The public types of jobs. */
+import type { RunState } from '../model/job-run.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, LogLine } from './types.js'
 
@@ -43,5 +44,26 @@ export interface JobStatus {
   /** Tasks that have succeeded, of the service's `desired`. */
   readonly completed: number
   /** Set once the run has ended. See `JobExit`. */
+  readonly exitCode?: number
+  /** The last ten runs, newest first. Absent before the first run, and for a one-off job without a deadline. */
+  readonly runs?: readonly PastRun[]
+  readonly lastSuccessAt?: Date
+  /** The next time of the schedule. Absent while the schedule is suspended. */
+  readonly nextRunAt?: Date
+  /** The latest times of the schedule that got no run. */
+  readonly lastSkipped?: { readonly from: Date; readonly to: Date; readonly why: string }
+}
+
+export interface PastRun {
+  /** The `specVersion` of the run's tasks. */
+  readonly specVersion: number
+  /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
+  readonly state: RunState
+  readonly startedAt: Date
+  readonly endedAt?: Date
+  /** The time of the schedule that the run serves. Absent if a person or a deploy started the run. */
+  readonly scheduledFor?: Date
+  /** Why the run did not succeed. */
+  readonly why?: string
   readonly exitCode?: number
 }

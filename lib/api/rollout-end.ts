@@ -37,6 +37,8 @@ export async function failureOf(
   if (setback !== undefined) return await failedRolloutError(caller, service, tasks)
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
     return await closedGateError(caller, service)
+  const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
+  if (run?.state === 'timed-out') return await failedRunError(caller, service, tasks, run)
   if (exhausted === undefined || isUnderWay(service.rollout)) return undefined
   return exhaustedError(service, exhausted, linesText(exhausted.id, await lastLines(caller, exhausted.id)))
 }
@@ -60,7 +62,7 @@ export function outlookInRollout({ rollout, why }: Service, outlook: Outlook, mo
   }
 }
 
-function supersededError({ id, name, version, specVersion }: Service, awaited: number): SkeinError {
+export function supersededError({ id, name, version, specVersion }: Service, awaited: number): SkeinError {
   const words = `${name}: version ${awaited} was superseded by another deploy, version ${specVersion}; see skein rollout status ${name}`
   return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: awaited, current: { id, version } })
 }
@@ -87,6 +89,19 @@ async function failedRolloutError(
     )
   const words = `${name}: the ${rollout?.rollback ? 'rollback' : 'rollout'} is paused: ${reason}; deploy a fix, or run skein rollout resume ${name}`
   return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', `${words}${tail}`, detail)
+}
+
+/** The error for a run of a job that has failed or has reached its deadline. */
+export async function failedRunError(
+  caller: ControlCaller,
+  { name }: Service,
+  tasks: readonly Task[],
+  { specVersion, why }: { readonly specVersion: number; readonly why?: string | undefined },
+): Promise<SkeinError> {
+  const ofRun = tasks.filter((task) => task.specVersion === specVersion).sort((a, b) => b.generation - a.generation)
+  const task = ofRun.find(({ exhausted }) => exhausted) ?? ofRun.find(({ observed }) => observed !== 'complete')
+  const tail = task === undefined ? '' : linesText(task.id, await lastLines(caller, task.id))
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name}: the run failed: ${why}${tail}`, { task })
 }
 
 /** The error for a first version or a job whose dependency or pre-deploy task failed. Neither has a rollout to report that. */

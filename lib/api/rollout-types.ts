@@ -7,7 +7,8 @@ import type { Call, Service, WaitingCall } from './types.js'
 /** The latest change of a service to another version. */
 export interface Rollout {
   readonly specVersion: number
-  readonly phase: RolloutPhase
+  /** `pending`: the service has no replicas, so the rollout goes on when it is scaled up. */
+  readonly phase: RolloutPhase | 'pending'
   /** Slots that have run the version for `monitorMs`. */
   readonly done: number
   /** Slots in which the version has failed. */
@@ -31,7 +32,7 @@ export interface Rollout {
 export interface ServiceVersion {
   readonly specVersion: number
   readonly isCurrent: boolean
-  /** Absent for the current version. `unproven`: the version was replaced before it had reached all slots. */
+  /** Absent for the current version. `unproven`: the version was replaced before it had run healthy and reached all slots. */
   readonly verdict?: 'good' | 'failed' | 'unproven'
   readonly replacedAt?: Date
   readonly image?: string
@@ -53,9 +54,10 @@ export interface DrainCall extends WaitingCall {
 
 export interface ServiceRollouts {
   /**
-   * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the latest
-   * version that differs from the current spec and did not fail.
-   * @throws ERR_SKEIN_PRECONDITION without an earlier version, ERR_SKEIN_INVALID_OPTION if `to` is not kept
+   * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
+   * good version that differs from the current spec.
+   * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
+   * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
   rollback(ref: string, o?: WaitingCall & { readonly to?: number }): Promise<Service>
   /** The current version and the kept versions, newest first. */

@@ -78,7 +78,15 @@ export type Goal =
    * Every slot of the service runs the current spec, and all obsolete tasks have ended. With `specVersion`, the goal fails with
    * ERR_SKEIN_VERSION_CONFLICT if another deploy supersedes that version.
    */
-  | { readonly type: 'converged'; readonly service: string; readonly specVersion?: number }
+  | {
+      readonly type: 'converged'
+      readonly service: string
+      readonly specVersion?: number
+      /** While the rollout is paused, tasks of any version count. A scale waits like this. */
+      readonly acceptsPause?: boolean
+      /** For a scheduled job, waits for the run of `specVersion` and fails with it. A restart waits like this. */
+      readonly awaitsRun?: boolean
+    }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }
   /** Every process on a drained node has ended. */
@@ -90,7 +98,8 @@ export interface FollowOptions {
   readonly timeoutMs?: number
   /**
    * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
-   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less.
+   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less. The shorter time
+   * applies to a rollout only if the rollout has not ended just before the timeout.
    */
   readonly monitorMs?: number
 }

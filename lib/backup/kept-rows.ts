@@ -6,6 +6,7 @@ import { holdLabel } from '../model/level.js'
 import type { Node } from '../model/node.js'
 import { isOneOff } from '../model/one-off.js'
 import type { Secret } from '../model/secret.js'
+import type { Service } from '../model/service.js'
 import { type Row, splitKey } from '../store/rows.js'
 
 /**
@@ -30,7 +31,7 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
       case 'service':
         // A backup holds no tasks, so a one-off job or the last scheduled run would run again.
         if (isOneOff(row.record.spec)) break
-        yield row.record.spec.mode?.schedule ? { ...row, record: { ...row.record, restartedVersion: undefined } } : row
+        yield { ...row, record: withoutRunUnderWay(row.record) }
         specVersions.set(
           row.key,
           [row.record, ...(row.record.kept ?? [])].map(({ specVersion }) => specVersion),
@@ -73,6 +74,15 @@ export function* keptRows(rows: Iterable<Row>, openSecret: (secret: Secret | Reg
       case 'request':
         break
     }
+  }
+}
+
+function withoutRunUnderWay(service: Service): Service {
+  const { spec, runs } = service
+  return {
+    ...service,
+    ...(spec.mode?.schedule && { restartedVersion: undefined }),
+    ...(runs && { runs: runs.filter(({ state }) => state !== 'running') }),
   }
 }
 

@@ -8,6 +8,7 @@ import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
 import { addEventsCommand } from './commands/events.js'
 import { addWhyCommand } from './commands/http.js'
+import { addJobCommands } from './commands/job.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLabCommand } from './commands/lab.js'
 import { addLevelCommands } from './commands/level.js'
@@ -37,6 +38,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addNodeCommands(program, act)
   addServiceCommands(program, act, world)
   addRolloutCommands(program, act)
+  addJobCommands(program, act)
   addStackCommands(program, act)
   addTaskCommands(program, act)
   addEventsCommand(program, act)

@@ -6,6 +6,7 @@ export const exitCodes = {
   rolledBack: 3,
   exhausted: 4,
   unreachable: 5,
+  changes: 6,
   timedOut: 124,
   interrupted: 130,
 } as const
@@ -18,8 +19,9 @@ Exit codes:
   1    refused or failed
   2    wrong usage
   3    rolled back
-  4    rollout paused, or restart attempts exhausted
+  4    rollout paused, restart attempts exhausted, or a job's run failed
   5    no quorum, or nobody reachable
+  6    a plan with --exit-code has changes
   124  timed out; what was asked for may still happen
   130  interrupted; what was begun goes on and is not undone`
 

@@ -1,5 +1,6 @@
 /** The plan of a change as lines for people. Pure. */
 import type { FieldChange, PlannedStep, ServicePlan } from '../model/service-plan.js'
+import { type ExitCode, exitCodes } from './exit-codes.js'
 import { cut, printable } from './print.js'
 
 const valueWidthMax = 160
@@ -21,6 +22,14 @@ export function planLines({ name, action, changes, steps, isCut, leastRunning, u
 /** A plan for `--format json`. The spec is left out, because its variables may be secret. */
 export function planValue({ spec: _spec, ...plan }: ServicePlan): Omit<ServicePlan, 'spec'> {
   return plan
+}
+
+export const exitCodeWords = 'exit 0 without changes, 6 with changes, and 4 if something cannot be placed'
+
+/** The exit code of a plan with `--exit-code`. */
+export function planExitCode(plans: readonly ServicePlan[], { hasOtherChanges = false } = {}): ExitCode {
+  if (plans.some(({ unplaced }) => unplaced !== undefined)) return exitCodes.exhausted
+  return hasOtherChanges || plans.some(({ action }) => action !== 'none') ? exitCodes.changes : exitCodes.done
 }
 
 function changeText({ path, type, from, to }: FieldChange): string {

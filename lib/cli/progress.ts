@@ -1,8 +1,8 @@
 /** Waits until changes are done, several at once, with progress on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
-import type { Goal, Progress, Service } from '../api/types.js'
+import type { Goal, Progress } from '../api/types.js'
 import { isSkeinError } from '../base/errors.js'
 import { visibleMessage } from '../base/visible.js'
-import { exitCodeOf, exitCodes } from './exit-codes.js'
+import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
 import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'
 import type { Session } from './session.js'
@@ -22,14 +22,30 @@ export interface Outcome {
   readonly desired: number
   /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
   readonly away: readonly string[]
+  /** Why each slot that has no node has none. */
+  readonly unplaced: readonly string[]
   readonly tookMs: number
 }
+
+/** With several failures, the earliest of these codes is the command's. The order of the services never decides. */
+const precedence: readonly ExitCode[] = [
+  exitCodes.exhausted,
+  exitCodes.rolledBack,
+  exitCodes.failed,
+  exitCodes.usage,
+  exitCodes.unreachable,
+  exitCodes.timedOut,
+]
 
 /**
  * Follows everything at once until each is done or has failed. Outcomes are in the order of `awaited`.
  * @throws {SkeinError} ERR_SKEIN_ABORTED
  */
-export async function followAll(session: Session, awaited: readonly Awaited[]): Promise<readonly Outcome[]> {
+export async function followAll(
+  session: Session,
+  awaited: readonly Awaited[],
+  onOutcome?: (outcome: Outcome) => void,
+): Promise<readonly Outcome[]> {
   const { world, output, signal, remainingMs } = session
   const startMs = world.clock.now()
   const nameOf = new Map(awaited.map(({ name, goal }) => [keyOf(goal), name]))
@@ -48,7 +64,9 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
       if (progress !== undefined) view?.show(name, progress)
       if (state === 'under way') continue
       const error = state === 'failed' ? followed.error : undefined
-      outcomes.set(keyOf(goal), outcomeOf(name, progress, error, Math.round(world.clock.now() - startMs)))
+      const outcome = outcomeOf(name, progress, error, Math.round(world.clock.now() - startMs))
+      outcomes.set(keyOf(goal), outcome)
+      onOutcome?.(outcome)
     }
     signal.throwIfAborted() // an aborted stream may end without an error
   } catch (error) {
@@ -57,6 +75,8 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
   } finally {
     view?.end()
   }
+  for (const each of awaited)
+    if (exitCodeOf(outcomes.get(keyOf(each.goal))?.error) === exitCodes.timedOut) output.say(goesOn(each))
   return awaited.flatMap(({ goal }) => outcomes.get(keyOf(goal)) ?? [])
 }
 
@@ -65,21 +85,15 @@ export async function followAll(session: Session, awaited: readonly Awaited[]): 
  * @throws {SkeinError} ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED
  */
 export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes: readonly Outcome[]): void {
-  // A final failure decides the exit code, because the other services may still converge.
-  const gaveUp = (error: Error): boolean =>
-    exitCodeOf(error) === exitCodes.exhausted || exitCodeOf(error) === exitCodes.rolledBack
-  const failures = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => Number(gaveUp(b)) - Number(gaveUp(a)))
+  const rankOf = (error: Error): number => precedence.indexOf(exitCodeOf(error))
+  const failures = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => rankOf(a) - rankOf(b))
   for (const error of failures)
-    if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && !isRejected(error.detail.task))
+    if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && error.detail.task !== undefined && !isRejected(error.detail.task))
       output.say(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
   const [first, ...others] = failures
   if (first === undefined) return
   for (const error of others) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
   throw first
-}
-
-export function awaitedService({ id, name, specVersion }: Pick<Service, 'id' | 'name'> & Partial<Service>): Awaited {
-  return { name, goal: { type: 'converged', service: id, ...(specVersion !== undefined && { specVersion }) } }
 }
 
 export function convergedText(
@@ -89,9 +103,16 @@ export function convergedText(
   return `✔ ${name} converged: ${running}/${desired} in ${(tookMs / 1000).toFixed(1)}s`
 }
 
+export function awayText({ away }: Outcome): string {
+  return away.length === 0 ? '' : `; not waited for, since their nodes are down: ${away.join(', ')}`
+}
+
 function outcomeOf(name: string, progress: Progress | undefined, error: Error | undefined, tookMs: number): Outcome {
-  const { running = 0, desired = 0, away = [] } = progress ?? {}
-  return { name, error, running, desired, away: away.map((task) => task.name), tookMs }
+  const { running = 0, desired = 0, away = [], slots = [] } = progress ?? {}
+  const unplaced = slots.flatMap(({ slot, state, why }) =>
+    state === 'pending' && progress?.phase === 'converged' ? [`${name}.${slot} has no node: ${why}`] : [],
+  )
+  return { name, error, running, desired, away: away.map((task) => task.name), unplaced, tookMs }
 }
 
 function keyOf(goal: Goal): string {

@@ -1,5 +1,6 @@
 import { CommanderError } from 'commander'
 import { deferred } from '../base/deferred.js'
+import { allOptions } from './command.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
 import { FailureInJson, sayFailure, writeJsonFailure } from './failure.js'
 import { hintFor } from './hints.js'
@@ -32,8 +33,13 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
   const finish = (given: number): void => {
     code = given
   }
+  let isJson = wantsJson(argv)
   try {
     const program = await buildProgram(world, finish, argv[0])
+    // Once the flags are parsed, a `--format` among the words of a user's command no longer counts.
+    program.hook('preAction', (_program, command) => {
+      isJson = (allOptions(command).format ?? 'table') !== 'table'
+    })
     await program.parseAsync(argv, { from: 'user' })
     return code
   } catch (thrown) {
@@ -41,7 +47,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     const error = isInJson ? thrown.cause : thrown
     if (!(error instanceof CommanderError)) {
       const code = exitCodeOf(error)
-      const format = wantsJson(argv) && !isInJson ? 'json' : 'text'
+      const format = isJson && !isInJson ? 'json' : 'text'
       if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(world, error, format)
       return code
     }
@@ -50,7 +56,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     const hint = hintFor(error.message)
     if (hint !== undefined) world.stderr.write(`(here: ${hint})\n`)
     const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
-    if (wantsJson(argv)) writeJsonFailure(world, 'ERR_SKEIN_INVALID_OPTION', words)
+    if (isJson) writeJsonFailure(world, 'ERR_SKEIN_INVALID_OPTION', words)
     return exitCodes.usage
   }
 }

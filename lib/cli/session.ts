@@ -86,13 +86,20 @@ export class Session implements AsyncDisposable {
 
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
     const { url, dir } = await controlUrl(this.world, this.options)
+    // An abort ends only the attempt to connect. An aborted command still needs its connection to clean up.
+    const connecting = new AbortController()
+    const giveUp = (): void => connecting.abort(this.signal.reason)
+    this.signal.addEventListener('abort', giveUp, { once: true })
+    if (this.signal.aborted) giveUp()
     try {
-      return await this.world.connect(url, { ...o, signal: this.signal })
+      return await this.world.connect(url, { ...o, signal: connecting.signal })
     } catch (error) {
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
       const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\``
       throw new SkeinError(error.code, words, error.detail, { cause: error })
+    } finally {
+      this.signal.removeEventListener('abort', giveUp)
     }
   }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { ServiceMode } from '../model/mode.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ServiceSpec } from '../model/service.js'
 import { stackLabel } from '../model/stack-label.js'
@@ -51,7 +52,7 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
   return { create, update, unchanged, remove: prune ? orphans : [], taken }
 }
 
-/** The desired spec, with the current replica count if the file gives none, and the current order of unordered lists. */
+/** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */
 function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
   const isReplicated = current.mode?.replicas !== undefined
   const { task, placement, mode = isReplicated ? current.mode : undefined } = desired
@@ -62,9 +63,14 @@ function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec 
   return {
     ...desired,
     task: { ...task, ...(networks && { networks }), ...(secrets && { secrets }), ...(configs && { configs }) },
-    ...(mode && { mode }),
+    ...(mode && { mode: keepingSuspension(current, mode) }),
     ...(placement && { placement: { ...placement, ...(constraints && { constraints }) } }),
   }
+}
+
+function keepingSuspension(current: ServiceSpec, mode: ServiceMode): ServiceMode {
+  if (!current.mode?.schedule?.suspended || typeof mode === 'string' || mode.schedule === undefined) return mode
+  return { ...mode, schedule: { suspended: true, ...mode.schedule } }
 }
 
 /** Returns `current` if both lists have the same items, because a changed order would replace the tasks. */

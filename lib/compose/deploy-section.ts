@@ -1,6 +1,6 @@
 /** Reads `deploy:` of a service. */
 import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
-import { type Field, readCount, readCpus, readDuration, readMemory, readText, readTexts, wrong } from './fields.js'
+import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from './fields.js'
 import { knownDeployKeys, knownReservationKeys } from './keys.js'
 import { type Findings, refuse, report, warn } from './notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader, readInteger, readLabels } from './readers.js'
@@ -25,6 +25,7 @@ export function deployReader(driver: string) {
       resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
       update_config: policyReader(choiceOf('rollback', 'pause', 'continue')),
       rollback_config: policyReader(readRollbackAction),
+      'x-skein-deadline': readDuration,
       'x-skein-min-running': readCount,
       'x-skein-parallel': readCount,
       'x-skein-schedule': readSchedule,
@@ -35,14 +36,15 @@ export function deployReader(driver: string) {
 
 /** @param field The `deploy` section. */
 export function modeOf(deploy: DeployValues, field: Field, findings: Findings): ServiceSpec['mode'] {
-  const { replicas, 'x-skein-schedule': schedule, 'x-skein-parallel': parallel } = deploy
+  const { replicas, 'x-skein-schedule': schedule, 'x-skein-parallel': parallel, 'x-skein-deadline': deadlineMs } = deploy
   const { mode = schedule === undefined ? 'replicated' : 'replicated-job' } = deploy
   if (replicas !== undefined && mode.startsWith('global'))
     refuse(fieldAt(field, 'replicas'), `mode ${mode} runs one task on each node; remove one of the two keys`, findings)
   if (parallel !== undefined && mode !== 'replicated-job')
     refuse(fieldAt(field, 'x-skein-parallel'), 'needs `mode: replicated-job`', findings)
-  if (schedule !== undefined && !mode.endsWith('-job'))
-    refuse(fieldAt(field, 'x-skein-schedule'), 'needs `mode: replicated-job` or `mode: global-job`', findings)
+  for (const key of ['x-skein-schedule', 'x-skein-deadline'] as const)
+    if (deploy[key] !== undefined && !mode.endsWith('-job'))
+      refuse(fieldAt(field, key), 'needs `mode: replicated-job` or `mode: global-job`', findings)
   if (mode === 'global') return mode
   if (mode === 'replicated') return replicas === undefined ? undefined : { replicas }
   if (replicas === 0) {
@@ -51,7 +53,7 @@ export function modeOf(deploy: DeployValues, field: Field, findings: Findings): 
   }
   // As in Swarm, `replicas` of a job is both the number of completions and the number that run at once.
   const job = mode === 'global-job' ? 'global' : defined({ completions: replicas, parallel: parallel ?? replicas })
-  return { job, ...defined({ schedule }) }
+  return { job, ...defined({ schedule, deadlineMs }) }
 }
 
 const readCondition = choiceOf('any', 'on-failure', 'none')
@@ -127,7 +129,7 @@ function readRatio(field: Field, findings: Findings): number | undefined {
   return ratio >= 0 && ratio <= 1 ? ratio : wrong(field, 'a number from 0 to 1', findings)
 }
 
-const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: choiceOf('skip', 'replace') })
+const readScheduleKeys = mapOf({ cron: readText, timezone: readText, overlap: choiceOf('skip', 'replace'), suspended: readFlag })
 
 function readSchedule(field: Field, findings: Findings) {
   const { cron, ...rest } = field.source.kind === 'scalar' ? { cron: field.source.text } : readScheduleKeys(field, findings)

@@ -95,7 +95,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: withEngineNetworks(view, withServiceFacts(spec)),
+      spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec))),
     }
   }
 
@@ -159,4 +159,10 @@ function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTas
     return engine === undefined ? ref : { ...ref, engine }
   })
   return { ...task, networks }
+}
+
+/** The time travels as an ordinary variable, so that workers of every release pass it on. */
+function withScheduledTime(view: View, { service, specVersion }: Task, spec: AssignedTask['spec']): AssignedTask['spec'] {
+  const forMs = view.service(service)?.runs?.find((run) => run.specVersion === specVersion)?.scheduledForMs
+  return forMs === undefined ? spec : { ...spec, env: { ...spec.env, SKEIN_SCHEDULED_FOR: new Date(forMs).toISOString() } }
 }

@@ -52,6 +52,11 @@ export class Dispatcher implements SessionApi {
     return this.#term?.silentMs(node) ?? 0
   }
 
+  /** True until the node has registered with this leader and reported its tasks. */
+  isUnheard(node: string): boolean {
+    return this.#term?.isUnheard(node) ?? true
+  }
+
   /** Reports that a link to the node ended or could not be opened. The node may then be marked down sooner. */
   linkDown(node: string, evidence: Evidence): void {
     this.#term?.linkDown(node, evidence)

@@ -91,6 +91,8 @@ export class Term {
   readonly #tasks: StatusBatch<number, TaskObservation>
   readonly #watch: NodeWatch
   readonly #awake: AwakeTime
+  /** The nodes whose tasks this leader has recorded at a registration. */
+  readonly #reported = new Set<string>()
   readonly #contacts: Contacts
   readonly #confirmation: LeaderConfirmation | undefined
   /** Descriptions whose driver status waits for level 3, by node. */
@@ -184,6 +186,7 @@ export class Term {
     this.#contacts.answer(node)
     // Record the reports before marking the node ready. Otherwise tasks that ended during its absence would appear to be running.
     await this.#tasks.add(this.#updatesOf(node, reports).updates)
+    this.#reported.add(node)
     const session = this.#sessions.register(node, clock.now())
     this.#watch.registered(node)
     this.#wake(node)
@@ -233,6 +236,10 @@ export class Term {
   /** Milliseconds during which no leader can have replied to the node. */
   silentMs(node: string): number {
     return this.#contacts.silentMs(node)
+  }
+
+  isUnheard(node: string): boolean {
+    return !this.#reported.has(node)
   }
 
   /** If the agent opens a second stream for the session, the first stream ends. */

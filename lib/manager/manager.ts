@@ -460,7 +460,9 @@ export class Manager {
         }),
       submit: (ops) => this.store.submit(ops, { by: 'leader' }),
       clock,
-      silence: (node) => dispatcher.silentMs(node),
+      silence: Object.assign((node: string) => dispatcher.silentMs(node), {
+        isUnheard: (node: string) => dispatcher.isUnheard(node),
+      }),
       caughtUp: () => this.store.barrier(),
       logger: (message) => logger.warn({}, message),
     })

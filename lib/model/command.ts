@@ -1,6 +1,7 @@
 import type { Access, NodeCertificate } from './access.js'
 import type { ClusterSettings } from './cluster.js'
 import type { EventFacts } from './event.js'
+import type { JobOp } from './job-run.js'
 import type { KvOp } from './kv.js'
 import type { LeaseOp } from './lease.js'
 import type { MachineOp } from './machine.js'
@@ -32,6 +33,7 @@ export interface StoreCommand {
 export type Op =
   | LeaseOp
   | MachineOp
+  | JobOp
   | {
       readonly op: 'cluster.found'
       readonly id: string
@@ -130,8 +132,8 @@ export type Op =
     }
   /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
   | { readonly op: 'service.remove'; readonly id: string }
-  /** Begins a scheduled run as the next spec version. Skipped unless the job is at `specVersion`, so no run begins twice. */
-  | { readonly op: 'job.start'; readonly id: string; readonly specVersion: number; readonly wallMs: number }
+  /** Records that this version has run for `monitorMs`. */
+  | { readonly op: 'service.proved'; readonly id: string; readonly specVersion: number }
   /** Records that the pre-deploy task of this version succeeded. */
   | { readonly op: 'service.preDeployed'; readonly id: string; readonly specVersion: number }
   /** One of the service's routes has a new ACME certificate. */

@@ -1,6 +1,17 @@
 /** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
 
-export const eventKinds = ['service', 'rollout', 'task', 'node', 'leader', 'secret', 'config', 'network', 'cluster'] as const
+export const eventKinds = [
+  'service',
+  'rollout',
+  'task',
+  'node',
+  'leader',
+  'secret',
+  'config',
+  'network',
+  'cluster',
+  'job',
+] as const
 export type EventKind = (typeof eventKinds)[number]
 
 export interface EventFacts {
@@ -24,10 +35,11 @@ export interface StoredEvent extends EventFacts {
 }
 
 /** Each group has a limit of its own, so that a crash loop or a flapping network cannot push out who changed what. */
-export const eventsKept = { changes: 1_000, nodes: 500, tasks: 200 } as const
+export const eventsKept = { changes: 1_000, nodes: 500, tasks: 200, runs: 200, missedRuns: 200 } as const
 export type EventGroup = keyof typeof eventsKept
 
-export function groupOf({ kind, by }: Pick<StoredEvent, 'kind' | 'by'>): EventGroup {
+export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action' | 'by'>): EventGroup {
+  if (kind === 'job') return action === 'started' || action === 'succeeded' ? 'runs' : 'missedRuns'
   if (kind === 'task') return 'tasks'
   return (kind === 'node' || kind === 'leader') && by === '' ? 'nodes' : 'changes'
 }

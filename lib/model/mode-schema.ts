@@ -2,10 +2,11 @@
 import { cronFault, defaultTimezone, timezoneFault } from './cron.js'
 import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
 import type { RestartPolicy, ServiceSpec } from './service.js'
-import { invalid, object, oneOf, optional, text, textOr, wholeNumber } from './validate.js'
+import { flag, invalid, object, oneOf, optional, text, textOr, wholeNumber } from './validate.js'
 
 /** Without a limit, a job that cannot succeed would never end, and would block its own schedule. */
 const jobRestartsDefault = 3
+const deadlineMostMs = 365 * 86_400_000
 
 export const modeSchema = textOr(
   text(/^global$/, '"global", { replicas } or { job }'),
@@ -25,8 +26,10 @@ export const modeSchema = textOr(
         cron: text(/\S/, 'a cron expression like "30 3 * * *"'),
         timezone: optional(text(/\S/, 'a time zone like "Europe/Berlin"')),
         overlap: optional(oneOf(['skip', 'replace'])),
+        suspended: optional(flag()),
       }),
     ),
+    deadlineMs: optional(wholeNumber(1, deadlineMostMs, 'milliseconds that a run may take; leave it out for no limit')),
   }),
 )
 
@@ -35,6 +38,9 @@ export function checkMode({ mode }: ServiceSpec): void {
   if (typeof mode !== 'object') return
   if ('schedule' in mode && !('job' in mode)) {
     throw invalid('mode.schedule', 'only a job has a schedule; write mode: { job: { completions: 1 }, schedule }', undefined)
+  }
+  if ('deadlineMs' in mode && !('job' in mode)) {
+    throw invalid('mode.deadlineMs', 'only a job has a deadline; write mode: { job: { completions: 1 }, deadlineMs }', undefined)
   }
   const hasReplicas = Object.hasOwn(mode, 'replicas')
   if (!hasReplicas && mode.job === undefined) throw invalid('mode.replicas', 'is missing; add it, or mode.job', undefined)
@@ -71,10 +77,13 @@ export function scaledMode({ name, mode }: ServiceSpec, replicas: number): Servi
 export function resolveMode(mode: ServiceMode = { replicas: 1 }): ResolvedMode {
   if (typeof mode === 'string') return { replicas: 0, isGlobal: true }
   if (mode.job === undefined) return { replicas: mode.replicas }
-  const schedule = mode.schedule && { schedule: { timezone: defaultTimezone, overlap: 'skip' as const, ...mode.schedule } }
-  if (mode.job === 'global') return { replicas: 0, isGlobal: true, job: { parallel: replicasMax }, ...schedule }
+  const timing = {
+    ...(mode.schedule && { schedule: { timezone: defaultTimezone, overlap: 'skip' as const, ...mode.schedule } }),
+    ...(mode.deadlineMs !== undefined && { deadlineMs: mode.deadlineMs }),
+  }
+  if (mode.job === 'global') return { replicas: 0, isGlobal: true, job: { parallel: replicasMax }, ...timing }
   const { parallel = 1, completions = parallel } = mode.job
-  return { replicas: completions, job: { parallel }, ...schedule }
+  return { replicas: completions, job: { parallel }, ...timing }
 }
 
 /** The parts of the restart policy that differ for a job. A task that succeeded never runs again, even with `any`. */

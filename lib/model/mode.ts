@@ -2,11 +2,17 @@
 
 /** Every form has `replicas`, so that `spec.mode?.replicas` compiles without narrowing. */
 export type ServiceMode =
-  | { readonly replicas: number; readonly job?: never; readonly schedule?: never }
+  | { readonly replicas: number; readonly job?: never; readonly schedule?: never; readonly deadlineMs?: never }
   /** One task on every node that meets the constraints. */
-  | ('global' & { readonly replicas?: never; readonly job?: never; readonly schedule?: never })
+  | ('global' & { readonly replicas?: never; readonly job?: never; readonly schedule?: never; readonly deadlineMs?: never })
   /** Tasks that run until they succeed: a number of them, or one on every node. */
-  | { readonly job: JobSize | 'global'; readonly schedule?: Schedule; readonly replicas?: never }
+  | {
+      readonly job: JobSize | 'global'
+      readonly schedule?: Schedule
+      /** Milliseconds from the start of a run after which its tasks are stopped and the run fails. Default: no limit. */
+      readonly deadlineMs?: number
+      readonly replicas?: never
+    }
 
 export interface JobSize {
   /** Tasks that must succeed. Default: `parallel`. */
@@ -22,14 +28,19 @@ export interface Schedule {
   readonly timezone?: string
   /** What happens when a run is due before the last run has ended. Default 'skip'. */
   readonly overlap?: 'skip' | 'replace'
+  /** With true, the schedule starts no run. A run under way continues. */
+  readonly suspended?: boolean
 }
+
+export type ResolvedSchedule = Schedule & Required<Pick<Schedule, 'timezone' | 'overlap'>>
 
 export interface ResolvedMode {
   /** The number of slots: replicas, or a job's completions. 0 with `isGlobal`, where the nodes decide. */
   readonly replicas: number
   readonly isGlobal?: true
   readonly job?: { readonly parallel: number }
-  readonly schedule?: Required<Schedule>
+  readonly schedule?: ResolvedSchedule
+  readonly deadlineMs?: number
 }
 
 export type ModeName = 'replicated' | 'global' | 'replicated-job' | 'global-job'

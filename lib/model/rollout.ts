@@ -36,6 +36,9 @@ export interface Rollout {
   readonly isDismissed?: boolean
 }
 
+/** The reason of a rollout whose service asks for no task. */
+export const untriedReason = 'waits until the service has a task that can try this version'
+
 export interface Rollback {
   /** The spec version that is abandoned. */
   readonly from: number
@@ -58,8 +61,23 @@ export type RolloutStep = Pick<
   'specVersion' | 'phase' | 'done' | 'total' | 'failed' | 'deadlineAtMs' | 'stuckSinceMs' | 'reason' | 'failedTask'
 >
 
-export function isUnderWay(rollout: Pick<Rollout, 'phase'> | undefined): boolean {
+export function isUnderWay(rollout: { readonly phase: string } | undefined): boolean {
   return rollout?.phase === 'updating' || rollout?.phase === 'rolling-back'
+}
+
+export function hasEnded(rollout: { readonly phase: string } | undefined): boolean {
+  return rollout?.phase === 'completed' || rollout?.phase === 'rolled-back'
+}
+
+/** True if it is on record that the service's current version has run for `monitorMs`. */
+export function isProven({
+  rollout,
+  provenVersion = 0,
+}: {
+  readonly rollout?: Rollout
+  readonly provenVersion?: number
+}): boolean {
+  return (hasEnded(rollout) && rollout?.done !== 0) || provenVersion >= (rollout?.specVersion ?? 1)
 }
 
 /** The number of earlier versions that a service keeps. Its last good version stays in any case. */
@@ -69,7 +87,7 @@ export const keptVersionsMax = 5
 export interface KeptVersion {
   readonly specVersion: number
   readonly replacedAtMs: number
-  /** `unproven`: the version was replaced before it had reached all slots. */
+  /** `unproven`: the version was replaced before it had run healthy and reached all slots. */
   readonly verdict: 'good' | 'failed' | 'unproven'
   /** The service's `restartedVersion` at that time, or 0. */
   readonly restartedVersion: number

@@ -1,9 +1,11 @@
 /** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck } from './health.js'
 import type { ResolvedRoute, Route } from './http-route.js'
 import type { LocalImage } from './image.js'
+import type { RunRecord, SkippedTimes } from './job-run.js'
 import type { ResolvedMode, ServiceMode } from './mode.js'
 import type { Mount } from './mount.js'
 import type { NetworkRef } from './network.js'
@@ -185,6 +187,13 @@ export interface Service {
   readonly kept?: readonly KeptVersion[]
   /** The spec version during which the service was last scaled. A rollback to an earlier version keeps that scale. */
   readonly scaledVersion?: number
+  /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
+  readonly provenVersion?: number
+  /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
+  readonly runs?: readonly RunRecord[]
+  /** When a run of the job last succeeded. */
+  readonly succeededAtMs?: number
+  readonly skipped?: SkippedTimes
 }
 
 /** What `services.ensure` remembers. See `model/ensure`. */
@@ -193,6 +202,12 @@ export interface Ensured {
   readonly digests: readonly string[]
   /** The count in the last ensured spec. A service with another count has been scaled. */
   readonly replicas: number
+}
+
+/** True if the specs differ, but only in their labels or replicas. */
+export function isScaledOrRelabelled(was: ServiceSpec, spec: ServiceSpec): boolean {
+  const rest = ({ labels: _labels, mode: _mode, ...others }: ServiceSpec) => others
+  return !isDeepStrictEqual(was, spec) && isDeepStrictEqual(rest(was), rest(spec))
 }
 
 /** Undefined for global services and jobs. */

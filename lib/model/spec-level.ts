@@ -135,7 +135,8 @@ const specTable: Table<ServiceSpec> = {
     {
       replicas: 1,
       job: [3, { completions: 3, parallel: 3 }],
-      schedule: [3, { cron: 3, timezone: 3, overlap: 3 }],
+      schedule: [3, { cron: 3, timezone: 3, overlap: 3, suspended: 5 }],
+      deadlineMs: 5,
     },
   ],
   dependsOn: [3, { service: 3, condition: 3, required: 3 }],

@@ -10,7 +10,11 @@ import type { View } from '../store/view.js'
  * Milliseconds since this leader last replied to the node, or since its term began.
  * Measured on the monotonic clock, because the wall clock can jump.
  */
-export type Silence = (node: string) => number
+export interface Silence {
+  (node: string): number
+  /** True until the node has reported its tasks to this leader. Until then the tables may be out of date about them. */
+  readonly isUnheard?: (node: string) => boolean
+}
 
 /** Treats every node as just contacted, so a task counts as stopped only when its node reports that. */
 export const noSilence: Silence = () => 0

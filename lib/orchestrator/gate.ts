@@ -10,7 +10,7 @@ import { isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
-import { desiredOf } from './global.js'
+import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
@@ -63,13 +63,14 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
   if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${task.message}`, task }
+  if (run.overdue !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${run.overdue.why}` }
   if (wasRolledBackDuring(other, waiting)) return { state: 'failed', reason: `its dependency ${name} was rolled back` }
   if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
     return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
   }
   const reason = `waits for ${name} to ${goals[condition]}`
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
-  if (isUnderWay(other.rollout)) return { state: 'wait', reason }
+  if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
   if (meets(run, condition)) return open
   const ahead = gateAhead(view, run, seen)
   if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }

@@ -7,6 +7,7 @@ import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
+import { isLingering } from './task-facts.js'
 import type { Place } from './update.js'
 
 export interface GlobalPlaces {
@@ -29,7 +30,7 @@ export function globalPlaces(view: View, spec: ResolvedServiceSpec, all: readonl
       continue
     }
     // A mistyped constraint must not stop the service everywhere.
-    const stays = keepsSlot(view.node(node), place) || (suitsNoNode && place.occupancy.state === 'filled')
+    const stays = keepsSlot(view, view.node(node), place) || (suitsNoNode && place.occupancy.state === 'filled')
     surplus.push(...place.slot.tasks.filter((task) => task.desired !== 'remove' && (!stays || task.node === undefined)))
   }
   const taken = new Set(all.map(({ slot }) => slot.number))
@@ -44,6 +45,12 @@ export function globalPlaces(view: View, spec: ResolvedServiceSpec, all: readonl
 /** The number of slots that should have a task of this spec now, in any mode. */
 export function desiredOf(view: View, spec: ResolvedServiceSpec): number {
   return spec.mode.isGlobal ? nodesFor(view, spec).length : spec.mode.replicas
+}
+
+/** True if the service asks for no task now. A global service whose constraints exclude the nodes of its tasks still does. */
+export function isIdle(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+  if (desiredOf(view, spec) > 0) return false
+  return !spec.mode.isGlobal || ![...view.runningOfService(service).keys()].some((node) => isInService(view.node(node)))
 }
 
 /** True for a global task whose node takes no tasks now. Its slot is neither restarted nor updated until the node does. */
@@ -63,8 +70,9 @@ function isInService(node: Node | undefined): boolean {
   return node?.availability === 'active' && node.state !== 'down'
 }
 
-/** A paused or down node keeps its slot. A drained node keeps only finished work, which must not run again after the drain. */
-function keepsSlot(node: Node | undefined, { occupancy }: Place): boolean {
+/** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */
+function keepsSlot(view: View, node: Node | undefined, { occupancy }: Place): boolean {
   if (node === undefined || isInService(node)) return false
+  if (occupancy.state === 'filled' && isLingering(view, occupancy.task)) return true
   return node.availability !== 'drain' || (occupancy.state === 'ended' && occupancy.verdict.kind === 'finished')
 }

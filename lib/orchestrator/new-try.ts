@@ -2,9 +2,10 @@
 
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
-import type { Service } from '../model/service.js'
+import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../model/service.js'
 import type { View } from '../store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
+import { overdueOf } from './jobs/run.js'
 import { isQuarantined } from './node-death.js'
 import { countsAsAttempt } from './restart.js'
 import { slotEnd } from './slot-end.js'
@@ -24,9 +25,15 @@ export function newTry(view: View, service: string): readonly Op[] {
   return phase === 'rolled-back' && !isDismissed ? [...ops, { op: 'rollout.steer', id: service, action: 'dismiss' }] : ops
 }
 
-/** Like `newTry`, but a deploy or update also continues a rollout that a failure has paused. Scaling does not. */
-export function newDeploy(view: View, service: string): readonly Op[] {
-  const { phase, isPausedByRequest } = view.service(service)?.rollout ?? {}
+/**
+ * Like `newTry`, but a deploy or update also continues a rollout that a failure has paused. A change of only labels or replicas
+ * does not.
+ * @param spec The spec that is written. Default: the current spec again.
+ */
+export function newDeploy(view: View, service: string, spec?: ServiceSpec): readonly Op[] {
+  const was = view.service(service)
+  if (was === undefined || isScaledOrRelabelled(was.spec, spec ?? was.spec)) return newTry(view, service)
+  const { phase, isPausedByRequest } = was.rollout ?? {}
   const resume: Op = { op: 'rollout.steer', id: service, action: 'resume' }
   return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
@@ -34,6 +41,7 @@ export function newDeploy(view: View, service: string): readonly Op[] {
 function hasUsed(view: View, record: Service): boolean {
   const restart = view.spec(record.id, record.specVersion)?.restart
   if (preDeployGate(view, record).state === 'failed') return true
+  if (record.spec.mode?.schedule === undefined && overdueOf(record) !== undefined) return true
   let slot = 0
   for (const task of view.tasksOfService(record.id)) {
     if (restart !== undefined && isQuarantined(task, restart)) return true

@@ -4,6 +4,7 @@
  * Source: SwarmKit's replicated orchestrator.
  */
 import { levelOf } from '../model/level.js'
+import { isUnderWay } from '../model/rollout.js'
 import type { Service } from '../model/service.js'
 import type { View } from '../store/view.js'
 import { noSilence, type Silence } from './fencing.js'
@@ -16,6 +17,7 @@ import type { Course } from './rollout/course.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { type Moves, nextMoves, noMoves } from './rollout/exchange.js'
 import { policyOf } from './rollout/policy.js'
+import { planProof } from './rollout/proof.js'
 import { Tally } from './rollout/tally.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { Freshness, nextReplacements } from './update.js'
@@ -59,7 +61,8 @@ export function* planService(
     freshness: new Freshness(view, service, spec),
   }
   const layout = yield* readLayout(course)
-  const { moves, verdict } = levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout)
+  const { moves, verdict } =
+    levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout, silence)
   const filler = new SlotFiller(course, silence, moves)
   for (const task of layout.surplus) filler.changes.remove(task)
   yield* inSteps(layout.places, (place) => filler.fill(place))
@@ -83,12 +86,14 @@ interface Steering {
   readonly verdict: RolloutVerdict
 }
 
-function* steer(course: Course, { places, resting, undecidedUntilMs }: Layout): Generator<PlanStep, Steering> {
+function* steer(course: Course, { places, resting, undecidedUntilMs }: Layout, silence: Silence): Generator<PlanStep, Steering> {
   const tally = new Tally(course, resting)
   yield* inSteps(places, (place) => tally.add(place))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const moves = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(course, tally, resting)
-  const verdict = verdictOn(course, tally, moves)
+  const verdict = isUnderWay(course.service.rollout)
+    ? verdictOn(course, tally, moves, silence)
+    : { ...planProof(course, tally, silence), isHalted: false }
   return { moves, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
 }
 

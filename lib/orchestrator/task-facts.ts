@@ -45,10 +45,22 @@ export function isServing({ observed, desired }: Task): boolean {
   return observed === 'running' && desired === 'running'
 }
 
-/** True for a running replica on a node whose drain is paced. It stays until its successor takes over. */
+/**
+ * True for a task that stays on a node whose drain is paced. Within the drain's time, a replica stays until its successor takes
+ * over, and the task of a job until it ends. The task of a global service outlasts both, because it may serve them.
+ */
 export function isLingering(view: View, task: Task): boolean {
   const node = view.node(task.node ?? '')
-  return node?.drain?.isExpired === false && node.state !== 'down' && task.observed === 'running' && isReplica(view, task)
+  if (node?.drain === undefined || node.state === 'down') return false
+  const isJob = view.spec(task.service, task.specVersion)?.mode.job !== undefined
+  if (task.observed !== 'running' && !(isJob && task.observed === 'starting')) return false
+  if (!isOfGlobalService(view, task)) return !node.drain.isExpired
+  return [...view.sharesOfNode(node.id)].some((share) => !isOfGlobalService(view, share))
+}
+
+export function isOfGlobalService(view: View, { service, specVersion }: Placed): boolean {
+  const mode = view.spec(service, specVersion)?.mode
+  return mode?.isGlobal === true && mode.job === undefined
 }
 
 /** True if a running task has to move by an exchange: its node is drained, or no longer suits a service with a budget. */

@@ -15,10 +15,9 @@ import {
 } from '../model/rollout.js'
 import { hasRollouts } from '../model/rollout-policy.js'
 import type { Service } from '../model/service.js'
-import { sharesOf } from './census.js'
 import type { Draft } from './draft.js'
 import { specKey } from './rows.js'
-import type { View } from './view.js'
+import { verdictOnReplaced } from './version-verdict.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -32,7 +31,7 @@ export function withRollout(draft: Draft, was: Service, next: Service, cause?: R
 
   const replaced = tables.spec(was.id, was.specVersion)
   draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
-  const verdict = cause?.failure === undefined ? verdictOn(tables, was) : 'failed'
+  const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
   const kept = newestVersions([
     ...(was.kept ?? []),
     { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0 },
@@ -53,23 +52,14 @@ function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: Ro
   }
 }
 
-/** Judges the version that is being replaced. Only a good version is restored automatically. */
-function verdictOn(view: View, { id, rollout, spec }: Service): KeptVersion['verdict'] {
-  const census = view.census(id)
-  const running = view.runningOfService(id).size > 0
-  // Restoring a version skips its gate, so the version must have passed that gate once.
-  if ((spec.preDeploy ?? spec.dependsOn) !== undefined && census.steadyCount + census.unsteady.size === 0) return 'unproven'
-  if (rollout === undefined) return running || census.failures.size === 0 ? 'good' : 'failed'
-  if (rollout.phase === 'completed' || rollout.phase === 'rolled-back')
-    return rollout.done >= rollout.failed.length ? 'good' : 'failed'
-  if (rollout.failed.length > 0) return 'failed'
-  const hasOlder = [...sharesOf(census)].some((share) => share.specVersion < rollout.specVersion && share.meantToRun > 0)
-  return running && !hasOlder ? 'good' : 'unproven'
-}
-
 function newestVersions(versions: readonly KeptVersion[]): readonly KeptVersion[] {
   const good = lastGood(versions)
   return versions.filter((version, index) => version === good || index >= versions.length - keptVersionsMax)
+}
+
+export function markProved(draft: Draft, { id, specVersion }: OpOf<'service.proved'>): void {
+  const was = draft.tables.service(id)
+  if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
 }
 
 /** Skips a step of a rollout that was paused or superseded after the step was planned. */

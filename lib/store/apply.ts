@@ -6,7 +6,7 @@ import { SkeinError } from '../base/errors.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
-import { markPreDeployed, startJob } from './apply-job.js'
+import { markPreDeployed, recordRun, recordSkipped, startJob } from './apply-job.js'
 import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
 import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './apply-lease.js'
 import {
@@ -32,7 +32,7 @@ import {
 import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
 import { logIn, logOut } from './apply-registry.js'
 import { becomeRole, desireRole } from './apply-role.js'
-import { beginDrain, recordDrained, steerRollout, stepRollout } from './apply-rollout.js'
+import { beginDrain, markProved, recordDrained, steerRollout, stepRollout } from './apply-rollout.js'
 import { endRun, skipTimes, startRun, succeedLate } from './apply-run.js'
 import {
   createService,
@@ -76,6 +76,9 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'service.certified': markCertified,
   'service.preDeployed': markPreDeployed,
   'job.start': startJob,
+  'job.record': recordRun,
+  'job.skip': recordSkipped,
+  'service.proved': markProved,
   'service.remove': removeService,
   'service.retire': retireService,
   'rollout.step': stepRollout,

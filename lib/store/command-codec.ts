@@ -4,6 +4,7 @@ import { SkeinError } from '../base/errors.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import type { Op, StoreCommand } from '../model/command.js'
 import { eventKinds } from '../model/event.js'
+import { runStates } from '../model/job-run.js'
 import type { ClusterKey, Keyring } from '../model/keyring.js'
 import { nodeStates } from '../model/node.js'
 import { rolloutPhases } from '../model/rollout.js'
@@ -160,7 +161,14 @@ const opReader = tagged('op', {
     rollback,
   }),
   'service.remove': object({ id: string }),
-  'job.start': object({ id: string, specVersion: natural, wallMs: number }),
+  'job.start': object({ id: string, specVersion: natural, wallMs: number, forMs: optional(number) }),
+  'job.record': object({
+    id: string,
+    specVersion: natural,
+    run: object({ specVersion: natural, state: oneOf(...runStates), why: optional(string), exitCode: optional(integer) }),
+  }),
+  'job.skip': object({ id: string, specVersion: natural, times: object({ fromMs: number, toMs: number, why: string }) }),
+  'service.proved': object({ id: string, specVersion: natural }),
   'service.certified': object({ id: string }),
   'service.preDeployed': object({ id: string, specVersion: natural }),
   'service.retire': object({ id: string }),

@@ -3,7 +3,13 @@ import { type EventGroup, eventsKept, groupOf, type StoredEvent } from '../model
 
 export class EventTable {
   readonly #byKey = new Map<string, StoredEvent>()
-  readonly #groups: Readonly<Record<EventGroup, Set<string>>> = { changes: new Set(), nodes: new Set(), tasks: new Set() }
+  readonly #groups: Readonly<Record<EventGroup, Set<string>>> = {
+    changes: new Set(),
+    nodes: new Set(),
+    tasks: new Set(),
+    runs: new Set(),
+    missedRuns: new Set(),
+  }
   #newest = 0
 
   /** The id of the newest event, or 0. */

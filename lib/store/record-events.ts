@@ -59,11 +59,27 @@ function describeService(was: Service | undefined, now: Service | undefined, not
   const isScaled = from !== undefined && to !== undefined && from !== to
   const others = isScaled ? fields.filter((field) => field !== 'mode') : fields
   if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
+  const isScheduledRun = now.runs !== was.runs && now.specVersion !== was.specVersion
   if (others.length > 0) note('service', 'updated', name, others.join(', '))
-  else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion) note('service', 'restarted', name)
+  else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
+    note('service', 'restarted', name)
+  describeRuns(was, now, note)
   const { rollout } = now
   if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
     note('rollout', rollout.phase, name, rolloutDetail(rollout))
+}
+
+function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {
+  const time = (ms: number): string => new Date(ms).toISOString()
+  // Apply keeps the objects that it does not change.
+  const changed = runs.filter((run) => !was.runs?.includes(run))
+  for (const { state, why } of changed) if (state !== 'running') note('job', state === 'timed-out' ? 'failed' : state, name, why)
+  if (skipped !== undefined && skipped !== was.skipped) {
+    const { fromMs, toMs, why } = skipped
+    note('job', 'skipped', name, `${time(fromMs)}${toMs > fromMs ? ` to ${time(toMs)}` : ''}: ${why}`)
+  }
+  for (const { state, scheduledForMs } of changed)
+    if (state === 'running') note('job', 'started', name, scheduledForMs === undefined ? '' : `for ${time(scheduledForMs)}`)
 }
 
 function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): string {

@@ -64,7 +64,7 @@ t.test('deploy creates, updates against the version it saw, leaves the rest, and
   )
 })
 
-t.test('--prune removes what the file no longer names; --detach does not wait', async (t) => {
+t.test('--prune removes what the file no longer names; --detach does not wait for its end', async (t) => {
   const world = worldIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(world, 'stack deploy --prune --detach -c stack.yaml shop --format json'), 0)
   t.strictSame(writes(world), ['services.create shop_new', 'services.replace id-shop_changed', 'services.remove id-shop_gone'])
@@ -76,9 +76,16 @@ t.test('--prune removes what the file no longer names; --detach does not wait', 
     removed: ['shop_gone'],
     notHonoured: [{ path: 'services.new.tty', line: 4, why: 'not honoured by this version' }],
     warnings: [],
-    converged: false,
+    converged: true,
   })
-  t.notOk(world.state.calls.some(({ verb }) => verb === 'follow'))
+  t.strictSame(
+    world.state.calls.map(({ verb }) => verb).filter((verb) => verb === 'follow' || verb === 'services.remove'),
+    ['follow', 'services.remove'],
+  )
+  const plain = worldIn(world.cwd)
+  t.equal(await run(plain, 'stack deploy --detach -c stack.yaml shop --format json'), 0)
+  t.match(JSON.parse(plain.out()), { converged: false, services: [{ name: 'shop_new', outcome: 'under-way' }] })
+  t.notOk(plain.state.calls.some(({ verb }) => verb === 'follow'))
 })
 
 t.test('a bad file creates nothing, and asks no cluster', async (t) => {
@@ -134,9 +141,12 @@ t.test('all services are waited for together, in the time that is left; removed 
           0: { type: 'converged', service: 'id-shop_new', specVersion: 1 },
           1: { type: 'converged', service: 'id-shop_changed', specVersion: 1 },
           2: { type: 'converged', service: 'id-shop_same', specVersion: 1 },
-          3: { type: 'removed', service: 'id-shop_gone' },
           signal: undefined,
         },
+        { timeoutMs: 30_000, signal: undefined },
+      ],
+      [
+        { 0: { type: 'removed', service: 'id-shop_gone' }, signal: undefined },
         { timeoutMs: 30_000, signal: undefined },
       ],
     ],

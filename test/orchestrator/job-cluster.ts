@@ -1,4 +1,4 @@
-/** The simulated cluster at level 3, with the planner of job runs. */
+/** The simulated cluster, by default at level 3, with the planner of job runs. */
 import type { Service } from '../../lib/api/types.js'
 import { presentService } from '../../lib/manager/control/present.js'
 import type { Op } from '../../lib/model/command.js'
@@ -11,9 +11,9 @@ export class JobCluster extends BenchCluster {
   /** How far the wall clock is behind the leader's time. */
   behindMs = 0
 
-  constructor(nodes = 3) {
+  constructor(nodes = 3, level = 3) {
     super()
-    this.apply({ op: 'cluster.level', level: 3 })
+    this.apply({ op: 'cluster.level', level })
     this.nodes(nodes)
   }
 

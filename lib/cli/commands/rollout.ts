@@ -5,7 +5,7 @@ import type { Service } from '../../api/types.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
-import { awaitedService, followAll, throwFirstFailure } from '../progress.js'
+import { followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
@@ -34,7 +34,10 @@ export async function rollBack(
 async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (!wait) return printStatus(session, service)
-  throwFirstFailure(session, await followAll(session, [awaitedService({ id: service.id, name: service.name })]))
+  const { id, name, specVersion, rollout } = service
+  // A completed rollout is judged as the update that began it was.
+  const goal = { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) } as const
+  throwFirstFailure(session, await followAll(session, [{ name, goal }]))
   return status(session, service.id, {})
 }
 

@@ -44,7 +44,7 @@ export async function specFrom(session: Session, command: readonly string[], opt
   const fileEnv = await readEnvFiles(session, options.envFile)
   const name =
     options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(world.random).slice(0, 5)}`
-  const isJob = options.schedule !== undefined || options.maxConcurrent !== undefined
+  const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
   const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
   const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
   return await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))

@@ -4,6 +4,7 @@ import type { JobRun } from '../../api/job-types.js'
 import { abortable } from '../../base/abort.js'
 import { oneOffSpec } from '../../model/one-off.js'
 import { type Act, addSharedOptions } from '../command.js'
+import { addCommandRunner } from '../command-runner.js'
 import type { ExitCode } from '../exit-codes.js'
 import { pair } from '../flags.js'
 import { LogPrinter } from '../log-printer.js'
@@ -17,8 +18,7 @@ interface RunFlags {
 const explainAfterMs = 3_000
 
 export function addServiceRun(service: Command, act: Act): void {
-  const command = service
-    .command('run <service> <command...>')
+  const command = addCommandRunner(service, 'run', '<service> <command...>')
     .usage('[flags] <service> -- <command...>')
     .description("run a command once in a fresh task of the service, and exit with the command's code")
     .option('-e, --env <KEY=VALUE>', 'set a variable for this command; may be repeated', pair)
@@ -32,6 +32,8 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   const run = await jobs.run(oneOffSpec(service, command, env), session.call)
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
+  const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
+  signal.addEventListener('abort', sayStopped)
   const printer = new LogPrinter(world)
   try {
     for await (const event of run) {
@@ -40,6 +42,7 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
       await abortable(output.ready(), signal, 'run')
     }
   } finally {
+    signal.removeEventListener('abort', sayStopped)
     cancel()
     printer.end()
   }

@@ -2,9 +2,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../base/errors.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { planLines, planValue } from '../plan-text.js'
+import { planExitCode, planLines, planValue } from '../plan-text.js'
 import { changeSpec, missingNames } from '../service-spec/change.js'
 import { type Difference, differences } from '../service-spec/differences.js'
 import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
@@ -45,12 +45,14 @@ export interface UpdateFlags extends SpecFlags {
   readonly args?: readonly string[]
   readonly force?: boolean
   readonly plan?: boolean
+  readonly exitCode?: boolean
   readonly ifVersion?: number
 }
 
 /** @param words The service and, where there is one, its new command; with `--name` the new command alone. */
 export async function updateService(session: Session, words: readonly string[], options: UpdateFlags): Promise<ExitCode> {
   const { name } = options
+  if (options.exitCode && !options.plan) throw invalid('--exit-code belongs to a plan; add --plan')
   if (name !== undefined) return replaceSpec(session, words, { ...options, name })
   const [ref, ...command] = words
   if (ref === undefined) throw invalid('expected the service to change: skein service update SERVICE --flag …')
@@ -72,6 +74,7 @@ async function changeSettings(
   const changes = changesFrom('update', given, { ...world, fileEnv })
   return write(session, ref, options, {
     change: (spec) => changeSpec(spec, changes),
+    isScale: changes.length > 0 && changes.every(({ setting }) => setting.path[0] === 'labels' || setting.path[0] === 'mode'),
     remarks: (before) => missingNames(before, changes).map((name) => `${name}: there is none to take away`),
   })
 }
@@ -114,22 +117,30 @@ function hasDropped(found: readonly Difference[]): boolean {
 
 interface Edit {
   readonly change: (spec: ServiceSpec) => ServiceSpec
+  /** The flags name only labels and replicas. */
+  readonly isScale?: boolean
   /** Notes for the user, printed after the differences. */
   readonly remarks: (before: ServiceSpec, found: readonly Difference[]) => readonly string[]
 }
 
 /** Writes the spec that `change` returns, prints the differences and waits. */
-async function write(session: Session, ref: string, options: UpdateFlags, { change, remarks }: Edit): Promise<ExitCode> {
+async function write(session: Session, ref: string, options: UpdateFlags, { change, remarks, isScale }: Edit): Promise<ExitCode> {
   const { output } = session
   const { services } = await session.cluster()
   if (options.plan) return printPlan(session, ref, options, change)
+  if (isScale && !options.force && options.ifVersion === undefined) {
+    const current = await services.get(ref, session.call)
+    // Writing an unchanged spec is a new deploy, which would resume the rollout.
+    if (current.rollout?.phase === 'paused' && isDeepStrictEqual(change(current.spec), current.spec))
+      return waitFor(session, [current], options, 'scale')
+  }
   let before: ServiceSpec | undefined
   // A write conflict calls this function again. The result of the last call is stored.
   const remember = (spec: ServiceSpec): ServiceSpec => {
     before = spec
     return change(spec)
   }
-  let service =
+  const service =
     options.ifVersion === undefined
       ? await services.update(ref, remember, session.call)
       : await services.replace(ref, remember((await services.get(ref, session.call)).spec), options.ifVersion, session.call)
@@ -140,11 +151,16 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   }
   // A changed task template already replaces all tasks.
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))
-    service = await services.restart(service.id, session.call)
-  return waitFor(session, [service], options)
+    return waitFor(session, [await services.restart(service.id, session.call)], options, 'restart')
+  return waitFor(session, [service], options, before && isScaledOrRelabelled(before, service.spec) ? 'scale' : 'deploy')
 }
 
-async function printPlan(session: Session, ref: string, { force }: UpdateFlags, change: Edit['change']): Promise<ExitCode> {
+async function printPlan(
+  session: Session,
+  ref: string,
+  { force, exitCode }: UpdateFlags,
+  change: Edit['change'],
+): Promise<ExitCode> {
   if (force) throw invalid('--plan shows the effect of changed settings; leave out --force, which replaces all tasks')
   const { services } = await session.cluster()
   // The flags were applied to this version, even if the service is written before the plan is made.
@@ -152,7 +168,7 @@ async function printPlan(session: Session, ref: string, { force }: UpdateFlags, 
   const plan = { ...(await services.plan(change(spec), session.call)), version }
   const last = `nothing was changed; to update only from this state, replace --plan with --if-version ${version}`
   session.output.value(planValue(plan), [...planLines(plan), last], String(version))
-  return exitCodes.done
+  return exitCode ? planExitCode([plan]) : exitCodes.done
 }
 
 function invalid(words: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

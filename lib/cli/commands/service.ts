@@ -1,17 +1,21 @@
 import type { Command } from 'commander'
+import type { ChangeKind } from '../../api/goals.js'
 import type { Endpoint, Node, Service, Services } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
 import { parseTaskId } from '../../model/task.js'
 import { type Act, addSharedOptions } from '../command.js'
+import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, planVersion } from '../flags.js'
+import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
 import { type Awaited, followAll, throwFirstFailure } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
 import type { Surroundings } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
 import { addHoldCommands } from './http.js'
+import { scheduleLines } from './job.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
 import { rollBack } from './rollout.js'
@@ -29,7 +33,9 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   addSharedOptions(addSpecOptions(create, surroundings).option('-d, --detach', 'do not wait until it runs'))
     .passThroughOptions()
     .action(act(createService))
-  const run = program.command('run <image> [command...]').description('run an image as a service, and print its address')
+  const run = addCommandRunner(program, 'run', '<image> [command...]').description(
+    'run an image as a service, and print its address',
+  )
   addSpecOptions(run.usage('<image> [flags] [-- <command...>]'), surroundings).option('-d, --detach', 'do not wait until it runs')
   run.options.find(({ long }) => long === '--image')?.hideHelp()
   addSharedOptions(run).action(act(runImage))
@@ -41,6 +47,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   addChangeOptions(update, surroundings)
     .option('--force', 'replace all tasks, also where nothing changes')
     .option('--plan', 'show what would happen, and change nothing')
+    .option('--exit-code', `with --plan: ${exitCodeWords}`)
     .option('--if-version <version>', 'refuse if the service has changed since this plan', planVersion)
   addSharedOptions(update.option('-d, --detach', 'do not wait until it runs'))
     .addHelpText('after', replaceHelp)
@@ -54,11 +61,11 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Sur
   add('scale <service=n...>', 'change how many tasks run, and wait until they run or have ended')
     .option('-d, --detach', 'do not wait')
     .action(act(scale))
-  add('restart <service...>', 'replace all tasks one by one, start what had given up, and wait')
+  add('restart <service...>', 'replace all tasks one by one, start what had given up or run a job now, and wait')
     .option('-d, --detach', 'do not wait')
     .action(act(restart))
   add('rollback <service>', 'return to an earlier version, and wait')
-    .option('--to <version>', 'a version from skein rollout history (default: the last that did not fail)', count)
+    .option('--to <version>', 'a version from skein rollout history (default: the last good one)', count)
     .option('-d, --detach', 'do not wait')
     .action(act(rollBack))
   add('rm <service...>', 'remove services, and wait until their processes have ended')
@@ -93,7 +100,7 @@ function toneOf({ running, desired, job }: Service): keyof typeof marks {
 
 function countText({ running, desired, job, spec: { mode } }: Service): string {
   if (job === undefined) return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}`
-  return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron})` : ''}`
+  return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron}${mode.schedule.suspended ? ', suspended' : ''})` : ''}`
 }
 
 async function list(session: Session): Promise<ExitCode> {
@@ -104,8 +111,10 @@ async function list(session: Session): Promise<ExitCode> {
 
 async function ps(session: Session, ref: string): Promise<ExitCode> {
   const cluster = await session.cluster()
-  const { id, name, why } = await cluster.services.get(ref, session.call)
+  const service = await cluster.services.get(ref, session.call)
+  const { id, name, why } = service
   if (why !== undefined) session.output.say(`${name}: ${why}`)
+  for (const line of scheduleLines(service)) session.output.say(line)
   const tasks = await cluster.tasks.list({ service: id }, session.call)
   session.output.list(
     { ...tasks, items: inSlotOrder(tasks.items) },
@@ -160,25 +169,26 @@ async function scale(session: Session, targets: readonly string[], options: Wait
     ref,
     change: (services: Services) => services.scale(ref, replicas, session.call),
   }))
-  return changeEach(session, changes, options)
+  return changeEach(session, changes, options, 'scale')
 }
 
 async function restart(session: Session, refs: readonly string[], options: WaitOptions): Promise<ExitCode> {
   const changes = refs.map((ref) => ({ ref, change: (services: Services) => services.restart(ref, session.call) }))
-  return changeEach(session, changes, options)
+  return changeEach(session, changes, options, 'restart')
 }
 
 async function changeEach(
   session: Session,
   changes: readonly { readonly ref: string; readonly change: (services: Services) => Promise<Service> }[],
   options: WaitOptions,
+  kind: ChangeKind,
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
   // Look up all services before changing any, so that a typo changes nothing.
   if (changes.length > 1) for (const { ref } of changes) await services.get(ref, session.call)
   const changed: Service[] = []
   for (const { change } of changes) changed.push(await change(services))
-  return waitFor(session, changed, options)
+  return waitFor(session, changed, options, kind)
 }
 
 async function remove(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {

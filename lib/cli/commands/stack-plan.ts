@@ -2,34 +2,43 @@
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { planLines, planValue } from '../plan-text.js'
+import { planExitCode, planLines, planValue } from '../plan-text.js'
 import type { Session } from '../session.js'
 import { definitionLines } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
 import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
 
-export async function planStack(session: Session, name: string | undefined, flags: FileFlags & PrepareFlags): Promise<ExitCode> {
+export async function planStack(
+  session: Session,
+  name: string | undefined,
+  flags: FileFlags & PrepareFlags & { readonly exitCode?: boolean },
+): Promise<ExitCode> {
   const prepared = await prepareDeploy(session, await readStackFiles(session, name, flags), flags)
   const { stack, services } = prepared
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
   const built = stack.builds.map(({ service }) => service)
-  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (changed.get(spec.name) ?? [])))
-  const plans = await (await session.cluster()).services.planAll(specs, session.call)
+  // An unchanged service that lacks tasks may be one that cannot be placed.
+  const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
+  const rehearsed = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
+  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (rehearsed.get(spec.name) ?? [])))
+  const all = await (await session.cluster()).services.planAll(specs, session.call)
+  const plans = all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined)
   const unchanged = services.unchanged.map((service) => service.name).filter((each) => !built.includes(each))
   const [version, definitions] = [versionOf(prepared), definitionLines(prepared)]
   const lines = [
     ...definitions,
     ...plans.flatMap(planLines),
     ...built.map((each) => `${each}: its steps depend on the image that the deploy builds`),
-    ...unchanged.map((each) => `${each}: no change`),
+    ...unchanged.filter((each) => !plans.some((plan) => plan.name === each)).map((each) => `${each}: no change`),
     ...services.remove.map((service) => `${service.name}: remove, and stop ${service.running} running`),
     `nothing was changed; to deploy only from this state, add --if-version ${version}`,
   ]
   const removed = services.remove.map((service) => service.name)
   const value = { stack: stack.name, version, definitions, services: plans.map(planValue), built, unchanged, removed }
   session.output.value(value, lines, String(version))
-  return exitCodes.done
+  const hasOtherChanges = changed.size + definitions.length + removed.length > 0
+  return flags.exitCode ? planExitCode(plans, { hasOtherChanges }) : exitCodes.done
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */

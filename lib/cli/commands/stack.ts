@@ -4,12 +4,13 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planVersion } from '../flags.js'
+import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
 import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
 import type { DeployFlags } from './stack-deploy.js'
 import { addFileOptions, printConfig } from './stack-files.js'
-import { waitForAll } from './stack-wait.js'
+import { removeInOrder } from './stack-removal.js'
 import { compare, inSlotOrder, taskColumns } from './task.js'
 
 export function addStackCommands(program: Command, act: Act): void {
@@ -28,6 +29,7 @@ export function addStackCommands(program: Command, act: Act): void {
   )
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move, and change nothing'), 'found')
     .option('--prune', 'as for deploy')
+    .option('--exit-code', exitCodeWords)
     .action(act(plan))
   add('ls', 'list the stacks').action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
@@ -39,7 +41,7 @@ export function addStackCommands(program: Command, act: Act): void {
 
 function addDeployOptions(command: Command): Command {
   return command
-    .option('--prune', 'remove services of the stack that the files no longer name')
+    .option('--prune', 'remove services of the stack that the files no longer name, once the others work')
     .option('--no-build', 'use the images that exist instead of building')
     .option('--if-version <version>', 'refuse if the stack has changed since this plan', planVersion)
     .option('-d, --detach', 'do not wait until they run')
@@ -125,18 +127,22 @@ async function remove(
   const cluster = await session.cluster()
   // Look up all stacks before removing any, so that a typo removes nothing.
   const found = await Promise.all(stacks.map((stack) => partsOf(session, cluster, stack)))
-  const services = found.flatMap((parts) => parts.services).map(({ id, name }) => ({ kind: 'services' as const, id, name }))
+  const services = found.flatMap((parts) => parts.services)
   const configs = found.flatMap((parts) => parts.configs).map(({ id, name }) => ({ kind: 'configs' as const, id, name }))
   const secrets = found.flatMap((parts) => parts.secrets).map(({ id, name }) => ({ kind: 'secrets' as const, id, name }))
   const networksRemoved: string[] = []
   const removed: Record<'services' | 'secrets' | 'configs', string[]> = { services: [], secrets: [], configs: [] }
   const names = (): string[] => [...removed.services, ...removed.secrets, ...removed.configs, ...networksRemoved]
+  const failed = (name: string | undefined, error: unknown): never => {
+    session.output.say(`removed so far: ${names().join(', ') || 'nothing'}${name ? `; ${name} failed: ${messageOf(error)}` : ''}`)
+    throw error
+  }
   // Remove services first, because a config in use cannot be removed.
-  for (const { kind, id, name } of [...services, ...secrets, ...configs]) {
-    await cluster[kind].remove(id, session.call).catch((error: unknown) => {
-      session.output.say(`removed so far: ${names().join(', ') || 'nothing'}; ${name} failed: ${messageOf(error)}`)
-      throw error
-    })
+  const ended = await removeInOrder(session, services, { detach }, (name) => removed.services.push(name)).catch(
+    (error: unknown) => failed(undefined, error),
+  )
+  for (const { kind, id, name } of [...secrets, ...configs]) {
+    await cluster[kind].remove(id, session.call).catch((error: unknown) => failed(name, error))
     removed[kind].push(name)
   }
   // The stack's networks are removed too, unless other services use them.
@@ -146,9 +152,8 @@ async function remove(
     ...removed.secrets.map((name) => `- secret ${name} removed`),
     ...removed.configs.map((name) => `- config ${name} removed`),
     ...networksRemoved.map((name) => `- network ${name} removed`),
+    ...ended,
   ]
-  // The service records are gone, but their processes may still be writing data.
-  if (!detach) lines.push(...(await waitForAll(session, { services: [], removed: services })))
   const value = {
     removed: removed.services,
     configsRemoved: removed.configs,

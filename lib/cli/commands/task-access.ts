@@ -1,10 +1,11 @@
 /** `skein task exec` and `skein task stats`. */
 import type { Command } from 'commander'
 import type { Cluster, Task } from '../../api/types.js'
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { UnitStats } from '../../drivers/driver.js'
 import { type Act, addSharedOptions } from '../command.js'
+import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { type Column, memory, printable } from '../print.js'
 import type { Session } from '../session.js'
@@ -20,12 +21,11 @@ type Row = UnitStats & Pick<Task, 'id' | 'name' | 'nodeName'>
 const measurementsMax = 32
 
 export function addTaskAccessCommands(task: Command, act: Act): void {
-  addSharedOptions(task.command('exec <task> <command...>'))
-    .description('run a command in a running task, and exit with its code; put -- before a command that has flags')
+  addSharedOptions(addCommandRunner(task, 'exec', '<task> <command...>'))
+    .description('run a command in a running task, and exit with its code; flags of skein stand before the command')
     .option('-i, --interactive', 'pass standard input to the command (default: if it has a terminal)')
     .option('-t, --tty', 'give the command a terminal (default: for a container, if this is one)')
     .option('-T, --no-tty', 'give it none')
-    .allowUnknownOption()
     .action(act(exec))
   addSharedOptions(task.command('stats [task...]'))
     .description('processor, memory, network and disk use of containers; takes tasks or services (default: all)')
@@ -34,9 +34,6 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
 
 async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
   const { world, signal } = session
-  // Unknown flags belong to the command, so they cannot stand before it.
-  const option = [ref, command[0]].find((word) => word?.startsWith('-'))
-  if (option !== undefined) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `unknown option ${option}`, { option })
   const cluster = await session.cluster()
   const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await isContainer(session, cluster, ref)))
   const input = flags.interactive || (hasTerminal && world.isTyped) ? world.openInput?.(hasTerminal ? 'raw' : 'plain') : undefined

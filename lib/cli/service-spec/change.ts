@@ -71,7 +71,11 @@ function withSetting(spec: ServiceSpec, setting: ValueSetting, value: unknown): 
 function pathInMode({ name, mode }: ServiceSpec, { flag, path }: ValueSetting): readonly string[] {
   const kind = modeName(mode)
   if (kind === 'replicated-job') return flag === 'replicas' ? ['mode', 'job', 'completions'] : path
-  if ((kind === 'replicated' && flag === 'replicas') || (kind === 'global-job' && path[1] === 'schedule')) return path
+  if (
+    (kind === 'replicated' && flag === 'replicas') ||
+    (kind === 'global-job' && (path[1] === 'schedule' || path[1] === 'deadlineMs'))
+  )
+    return path
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `--${flag} does not apply to ${name}, whose mode is ${kind}`, { option: flag })
 }
 

@@ -71,6 +71,11 @@ export const jobSettings: readonly Setting[] = [
     ...asOptionalText,
     fallback: 'skip',
   }),
+  toggle('schedule-suspended', 'mode.schedule.suspended', 'start no scheduled run'),
+  value('job-deadline <duration>', 'mode.deadlineMs', 'stop and fail a run of a job that takes longer', {
+    ...asDuration,
+    none: ['0', '0s'],
+  }),
 ]
 
 function policySettings(kind: 'update' | 'rollback', actions: readonly string[]): readonly Setting[] {

@@ -1,9 +1,12 @@
 /** The public fields of a service that depend on its mode and its dependencies. Pure. */
 
+import type { JobStatus, PastRun } from '../../api/job-types.js'
 import type { Service } from '../../api/types.js'
+import type { RunRecord } from '../../model/job-run.js'
+import { levelOf } from '../../model/level.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { taskId } from '../../model/task.js'
-import { desiredOf, type Gate, gateOf, outcomeOf, runOf } from '../../orchestrator/index.js'
+import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../orchestrator/index.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
 import type { View } from '../../store/view.js'
 
@@ -11,7 +14,7 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return { desired: 0 }
   const { isGlobal, job } = spec.mode
-  const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnPaused(view, service) : 0)
+  const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
   const gate = gateOf(view, service, spec)
   const obstacle = isGlobal && desired === 0 ? obstacleFor(view, service) : undefined
   const why = gate.state === 'open' ? obstacle && summaryOf(obstacle) : gate.reason
@@ -26,17 +29,40 @@ function presentGate(gate: Gate): Pick<Service, 'gate'> {
 
 function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Service, 'job' | 'why'> {
   const run = runOf(view, service)
-  if (run === undefined) return { job: { state: 'scheduled', completed: 0 } }
-  const completed = run.succeeded.length
-  if (gate.state === 'failed') return { job: { state: 'failed', completed, exitCode: 1 } }
+  const history = presentHistory(view, service)
+  if (run === undefined) return { job: { state: 'scheduled', completed: 0, ...history } }
+  const facts = { completed: run.succeeded.length, ...history }
+  if (gate.state === 'failed') return { job: { state: 'failed', ...facts, exitCode: 1 } }
   const outcome = outcomeOf(run)
   const { state } = outcome
-  if (state === 'failed') return { job: { state, completed, exitCode: outcome.task.exitCode || 1 }, why: outcome.task.message }
-  return { job: { state, completed, ...(state === 'succeeded' && { exitCode: 0 }) } }
+  if (state === 'failed') return { job: { state, ...facts, exitCode: outcome.exitCode }, why: outcome.why }
+  return { job: { state, ...facts, ...(state === 'succeeded' && { exitCode: 0 }) } }
 }
 
-/** A paused node gets no new task, but the task that it has still belongs to the service. */
-function runningOnPaused(view: View, { id }: ServiceRecord): number {
+/** Below level 5 skipped times are not recorded, so the next time is not known either. */
+function presentHistory(view: View, service: ServiceRecord): Partial<JobStatus> {
+  const { runs, succeededAtMs, skipped } = service
+  const nextMs = levelOf(view.cluster) < 5 ? undefined : upcomingMs(view, service)
+  return {
+    ...(runs && { runs: runs.map(presentPastRun).reverse() }),
+    ...(succeededAtMs !== undefined && { lastSuccessAt: new Date(succeededAtMs) }),
+    ...(nextMs !== undefined && { nextRunAt: new Date(nextMs) }),
+    ...(skipped && { lastSkipped: { from: new Date(skipped.fromMs), to: new Date(skipped.toMs), why: skipped.why } }),
+  }
+}
+
+function presentPastRun({ startedAtMs, endedAtMs, scheduledForMs, ...facts }: RunRecord): PastRun {
+  return {
+    ...facts,
+    startedAt: new Date(startedAtMs),
+    ...(endedAtMs !== undefined && { endedAt: new Date(endedAtMs) }),
+    ...(scheduledForMs !== undefined && { scheduledFor: new Date(scheduledForMs) }),
+    ...(facts.state === 'succeeded' && { exitCode: 0 }),
+  }
+}
+
+/** A paused or draining node gets no new task, but the task that it has still belongs to the service. */
+function runningOnClosed(view: View, { id }: ServiceRecord): number {
   const nodes = [...view.runningOfService(id).keys()].map((node) => view.node(node))
-  return nodes.filter((node) => node?.availability === 'pause' && node.state !== 'down').length
+  return nodes.filter((node) => node !== undefined && node.availability !== 'active' && node.state !== 'down').length
 }

@@ -2,12 +2,17 @@
 import type { Rollout, ServiceVersion } from '../../api/rollout-types.js'
 import type { Service } from '../../api/types.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
-import type { Rollout as RolloutRecord } from '../../model/rollout.js'
+import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
+import { isIdle } from '../../orchestrator/index.js'
 import type { View } from '../../store/view.js'
 
-export function presentRollout(record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
-  const { specVersion, phase, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
+export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
+  const { specVersion, done, total, deadlineAtMs, failedTask, rollback, isDismissed } = record
+  const spec = view.spec(service.id, service.specVersion)
+  // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
+  const isPending = isUnderWay(record) && spec !== undefined && record.reason === untriedReason && isIdle(view, service.id, spec)
+  const phase = isPending ? 'pending' : record.phase
   const reason = [rollback?.failure ?? '', record.reason].filter((text) => text !== '').join('; then ')
   const rollout: Rollout = {
     specVersion,

@@ -38,7 +38,7 @@ export function presentService(view: View, service: ServiceRecord): Service {
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
     ...presentMode(view, service),
-    ...(service.rollout && presentRollout(service.rollout)),
+    ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
   }
 }

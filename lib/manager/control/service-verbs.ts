@@ -54,7 +54,7 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       await pauseIfLarge(spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([update, ...newDeploy(view(), record.id), ...adopted], head)
+      await submit([update, ...newDeploy(view(), record.id, spec), ...adopted], head)
       return shown(record.id)
     },
     'services.restart': async ({ ref }, head) => {

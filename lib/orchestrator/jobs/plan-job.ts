@@ -16,8 +16,8 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
   if (settledRunOf(view, job) !== undefined) return yield nothing
   const changes = new TaskChanges()
   const run = yield* readRun(view, job, nowMs)
-  if (run === undefined) {
-    // Only a job that got its schedule during a run has tasks here.
+  if (run === undefined || run.overdue !== undefined) {
+    // The run has reached its deadline, or the job got its schedule during a run.
     for (const task of view.tasksOfService(job.id)) if (isMeantToRun(task)) changes.shutdown(task)
     return yield { ops: changes.ops(job.id, job.specVersion), wakeAtMs: undefined }
   }

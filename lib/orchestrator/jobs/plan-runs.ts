@@ -1,11 +1,13 @@
-/** Starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
-import { oneOffLabel, preDeployLabels } from '../../model/one-off.js'
+/** Records runs, starts the scheduled runs that are due, and removes one-off jobs that are no longer needed. Pure. */
+import { levelOf } from '../../model/level.js'
+import { isOneOff, oneOffLabel, preDeployLabels } from '../../model/one-off.js'
 import type { Service } from '../../model/service.js'
 import type { View } from '../../store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { isAwaited, overdueStep } from './pre-deploy.js'
-import { outcomeOf, runOf } from './run.js'
-import { type Instant, nextRunMs } from './schedule.js'
+import { outcomeOf, readRun, runOf } from './run.js'
+import { historyStep } from './run-history.js'
+import { type Instant, scheduleStep } from './schedule.js'
 
 /** The output of a one-off job that its caller did not remove can be read for this long after its end. */
 export const oneOffKeptMs = 10 * 60_000
@@ -16,18 +18,15 @@ export function* planJobRuns(view: View, instant: Instant): Generator<PlanStep, 
     if (job === undefined) continue
     const { mode, labels = {} } = job.spec
     const parent = labels[preDeployLabels.service]
-    if (mode?.schedule !== undefined) yield scheduleStep(view, job, instant)
+    // A one-off job is gone soon after its only run, so it needs a record only for a deadline.
+    const hasHistory = levelOf(view.cluster) >= 5 && (!isOneOff(job.spec) || mode?.deadlineMs !== undefined)
+    const run = hasHistory || mode?.schedule !== undefined ? yield* readRun(view, job, instant.nowMs) : undefined
+    if (view.service(id) !== job) continue
+    if (hasHistory) yield historyStep(job, run, instant.nowMs)
+    if (mode?.schedule !== undefined) yield scheduleStep(view, job, run, instant)
     else if (parent !== undefined) yield preDeployStep(view, job, view.service(parent), instant.nowMs)
     else if (labels[oneOffLabel] !== undefined) yield expiryStep(view, job, instant.nowMs)
   }
-}
-
-function scheduleStep(view: View, job: Service, instant: Instant): PlanStep {
-  const { nowMs, wallMs } = instant
-  const dueMs = nextRunMs(view, job, instant)
-  if (dueMs === undefined) return nothing
-  if (dueMs > wallMs) return { ops: [], wakeAtMs: nowMs + dueMs - wallMs }
-  return { ops: [{ op: 'job.start', id: job.id, specVersion: job.specVersion, wallMs }], wakeAtMs: undefined }
 }
 
 /** A failed job stays while its service is at the same version, because the service would otherwise start the job again. */

@@ -2,6 +2,7 @@
  * Reads the current run of a job from its tasks. Each completion is one slot. A new task template or a restart begins a new run
  * in the same slots, so the slots' history is the history of runs. Pure.
  */
+import type { RunRecord } from '../../model/job-run.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import type { Census } from '../../store/census.js'
@@ -10,7 +11,7 @@ import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { isSameProgram } from '../program.js'
 import { occupancyOf, slotsOf } from '../slots.js'
-import { isMeantToRun } from '../task-facts.js'
+import { isLingering, isMeantToRun } from '../task-facts.js'
 import type { Place } from '../update.js'
 
 /** The version of a service that its slots follow. */
@@ -29,12 +30,14 @@ export interface Run extends RunVersion {
   readonly failed: readonly Task[]
   /** Tasks of slots that the job no longer has. */
   readonly surplus: readonly Task[]
+  /** Set once the run has reached its deadline. Its unfinished slots then count as waiting, and none begins. */
+  readonly overdue?: RunRecord
 }
 
 export type RunOutcome =
   | { readonly state: 'running' }
   | { readonly state: 'succeeded'; readonly endedAtMs: number }
-  | { readonly state: 'failed'; readonly endedAtMs: number; readonly task: Task }
+  | { readonly state: 'failed'; readonly endedAtMs: number; readonly why: string; readonly exitCode: number }
 
 /**
  * A scheduled job follows the version with which its last run began, so an update takes effect at the next run. Every other
@@ -44,6 +47,12 @@ export function runVersionOf(view: View, service: Service): RunVersion | undefin
   const specVersion = service.spec.mode?.schedule === undefined ? service.specVersion : (service.restartedVersion ?? 0)
   const spec = view.spec(service.id, specVersion)
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
+}
+
+/** The record of the run that this version follows, if that run has reached its deadline. */
+export function overdueOf({ runs, specVersion }: Service): RunRecord | undefined {
+  const last = runs?.at(-1)
+  return last?.state === 'timed-out' && last.specVersion === specVersion ? last : undefined
 }
 
 const settledRuns = new WeakMap<Census, { readonly job: Service; readonly revision: number; readonly run: Run }>()
@@ -85,12 +94,17 @@ function isSettled({ spec: { mode }, succeeded, surplus }: Run, all: readonly Pl
 function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run {
   const { spec } = version
   const { places, surplus } = spec.mode.isGlobal ? globalPlaces(view, spec, all) : numberedPlaces(spec, all)
-  const run = { waiting: [] as Place[], active: [] as Place[], succeeded: [] as Task[], failed: [] as Task[] }
+  // A global job's slot on a drained node is not among the places, but its task may still finish.
+  const isFinishing = ({ occupancy }: Place): boolean => occupancy.state === 'filled' && isLingering(view, occupancy.task)
+  const finishing = spec.mode.isGlobal && spec.mode.job ? all.filter(isFinishing) : []
+  const run = { waiting: [] as Place[], active: finishing, succeeded: [] as Task[], failed: [] as Task[] }
   for (const place of places) {
     const { occupancy } = place
     if (occupancy.state === 'ended') run[occupancy.verdict.kind === 'finished' ? 'succeeded' : 'failed'].push(occupancy.last)
     else run[hasBegun(view, version, place) ? 'active' : 'waiting'].push(place)
   }
+  const overdue = overdueOf(version.service)
+  if (overdue !== undefined) return { ...version, ...run, waiting: [...run.waiting, ...run.active], active: [], surplus, overdue }
   // A node that joins between two scheduled runs waits for the next run.
   const isClosed = spec.mode.isGlobal && spec.mode.schedule && run.active.length === 0 && run.waiting.length < places.length
   return { ...version, ...run, ...(isClosed && { waiting: [] }), surplus }
@@ -98,16 +112,18 @@ function sortedRun(view: View, version: RunVersion, all: readonly Place[]): Run 
 
 /** A run ends when no slot is active and no further slot will begin. */
 export function outcomeOf(run: Run): RunOutcome {
-  const { service, active, succeeded, failed } = run
+  const { service, active, succeeded, failed, overdue } = run
+  if (overdue !== undefined) return { state: 'failed', endedAtMs: overdue.endedAtMs ?? 0, why: overdue.why ?? '', exitCode: 1 }
   if (active.length > 0 || nextPlaces(run).length > 0) return { state: 'running' }
   const endedAtMs = [...succeeded, ...failed].reduce((latest, task) => Math.max(latest, task.observedAtMs), service.updatedAtMs)
   const [task] = failed
-  return task === undefined ? { state: 'succeeded', endedAtMs } : { state: 'failed', endedAtMs, task }
+  if (task === undefined) return { state: 'succeeded', endedAtMs }
+  return { state: 'failed', endedAtMs, why: task.message, exitCode: task.exitCode || 1 }
 }
 
 /** The slots that may begin now. After a slot has failed for good, the job cannot succeed, so only a global job continues. */
-export function nextPlaces({ spec: { mode }, waiting, active, failed }: Run): readonly Place[] {
-  if (failed.length > 0 && !mode.isGlobal) return []
+export function nextPlaces({ spec: { mode }, waiting, active, failed, overdue }: Run): readonly Place[] {
+  if (overdue !== undefined || (failed.length > 0 && !mode.isGlobal)) return []
   return waiting.slice(0, Math.max(0, (mode.job?.parallel ?? mode.replicas) - active.length))
 }
 

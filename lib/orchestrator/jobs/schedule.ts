@@ -1,9 +1,15 @@
-/** Decides when a scheduled job runs. The start of the last run is stored, so a new leader neither repeats nor drops a run. Pure. */
+/**
+ * Decides when a scheduled job runs, and which of its times are skipped. The last time that was served or skipped is stored, so a
+ * new leader neither repeats nor drops a run. Pure.
+ */
+import type { Op } from '../../model/command.js'
 import { cronFault, nextCronMs, timezoneFault } from '../../model/cron.js'
-import type { Schedule } from '../../model/mode.js'
+import { levelOf } from '../../model/level.js'
+import type { ResolvedSchedule } from '../../model/mode.js'
 import type { Service } from '../../model/service.js'
 import type { View } from '../../store/view.js'
-import { outcomeOf, runOf } from './run.js'
+import { nothing, type PlanStep } from '../plan.js'
+import { outcomeOf, type Run } from './run.js'
 
 /**
  * A run that began further in the future than this was started by a wrong clock, and is ignored. After a smaller correction of
@@ -17,25 +23,61 @@ export interface Instant {
   readonly wallMs: number
 }
 
-/**
- * The wall clock time of the next run. A past time means that the run is due, so all times missed without a leader make one run.
- * Undefined without a schedule, and while a run holds back the next one.
- */
-export function nextRunMs(view: View, job: Service, { nowMs, wallMs }: Instant): number | undefined {
-  const schedule = view.spec(job.id, job.specVersion)?.mode.schedule
-  if (schedule === undefined) return undefined
-  const run = schedule.overlap === 'skip' ? runOf(view, job) : undefined
-  const outcome = run && outcomeOf(run)
-  if (outcome?.state === 'running') return undefined
-  const freeSinceMs = (outcome?.endedAtMs ?? job.updatedAtMs) - (nowMs - wallMs)
-  const { scheduledAtMs = 0 } = job
-  return nextTime(schedule, Math.max(freeSinceMs, scheduledAtMs > wallMs + setBackMaxMs ? 0 : scheduledAtMs))
+/** All times that passed without a leader make one run, which serves the latest of them. */
+export function scheduleStep(view: View, job: Service, run: Run | undefined, { nowMs, wallMs }: Instant): PlanStep {
+  const { id, specVersion, updatedAtMs } = job
+  const schedule = view.spec(id, specVersion)?.mode.schedule
+  if (schedule === undefined) return nothing
+  const hasRecords = levelOf(view.cluster) >= 5
+  const outcome = run && schedule.overlap === 'skip' ? outcomeOf(run) : undefined
+  const aheadMs = nowMs - wallMs
+  const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs
+  if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return nothing
+  const servedMs = (job.scheduledAtMs ?? 0) > wallMs + setBackMaxMs ? 0 : (job.scheduledAtMs ?? 0)
+  // One event stands for all times of a suspension.
+  if (schedule.suspended && job.skipped?.why === suspendedReason && servedMs > updatedAtMs - aheadMs) return nothing
+  const fromMs = nextTime(schedule, Math.max(hasRecords ? updatedAtMs - aheadMs : busyUntilMs, servedMs))
+  if (fromMs === undefined) return nothing
+  if (fromMs > wallMs) return { ops: [], wakeAtMs: fromMs + aheadMs }
+  const now = (...ops: readonly Op[]): PlanStep => ({ ops, wakeAtMs: undefined })
+  const start = { op: 'job.start', id, specVersion, wallMs } as const
+  if (!hasRecords) return now(start)
+  const skip = (untilMs: number, why: string): Op => ({
+    op: 'job.skip',
+    id,
+    specVersion,
+    times: { fromMs, toMs: latestTime(schedule, fromMs, untilMs), why },
+  })
+  if (schedule.suspended) return now(skip(wallMs, suspendedReason))
+  if (fromMs <= busyUntilMs) return now(skip(Math.min(wallMs, busyUntilMs), 'the run before it had not ended'))
+  const forMs = latestTime(schedule, fromMs, wallMs)
+  return now(...(forMs > fromMs ? [skip(forMs - 1, 'no leader could start it in time')] : []), { ...start, forMs })
 }
 
-const known = new WeakMap<Schedule, { readonly second: number; readonly nextMs: number | undefined }>()
+const suspendedReason = 'the schedule is suspended, so later times are skipped too'
+
+/** The next time of a schedule that was neither served nor skipped. Undefined without a schedule, and while it is suspended. */
+export function upcomingMs(view: View, { id, specVersion, updatedAtMs, scheduledAtMs = 0 }: Service): number | undefined {
+  const schedule = view.spec(id, specVersion)?.mode.schedule
+  if (schedule === undefined || schedule.suspended) return undefined
+  return nextTime(schedule, Math.max(updatedAtMs, scheduledAtMs))
+}
+
+/** The last time from `firstMs`, which is one, to `untilMs`. It bisects, because months of times may have passed. */
+function latestTime(schedule: ResolvedSchedule, firstMs: number, untilMs: number): number {
+  let [latestMs, boundMs] = [firstMs, untilMs]
+  for (let probeMs = firstMs; latestMs < boundMs; probeMs = Math.floor((latestMs + boundMs) / 2)) {
+    const nextMs = nextTime(schedule, probeMs)
+    if (nextMs !== undefined && nextMs <= boundMs) latestMs = nextMs
+    else boundMs = probeMs
+  }
+  return latestMs
+}
+
+const known = new WeakMap<ResolvedSchedule, { readonly second: number; readonly nextMs: number | undefined }>()
 
 /** Cached, because every pass asks, and a time zone conversion takes about a millisecond. */
-function nextTime(schedule: Required<Schedule>, afterMs: number): number | undefined {
+function nextTime(schedule: ResolvedSchedule, afterMs: number): number | undefined {
   const second = Math.floor(afterMs / 1000)
   const last = known.get(schedule)
   if (last?.second === second) return last.nextMs

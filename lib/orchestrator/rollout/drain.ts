@@ -13,7 +13,7 @@ import { roomFor } from '../../scheduler/index.js'
 import type { View } from '../../store/view.js'
 import { homesOfTask } from '../../store/volume-queries.js'
 import type { PlanStep } from '../plan.js'
-import { isLingering, isNodeAway, isServing } from '../task-facts.js'
+import { isLingering, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
 import { policyOf } from './policy.js'
 
 /**
@@ -36,7 +36,9 @@ export function* planDrains(view: View, nowMs: number): Generator<PlanStep, void
       yield { ops: [], wakeAtMs: untilMs }
       continue
     }
-    const left = [...view.tasksOfNode(id)].filter((task) => isServing(task) && isLingering(view, task))
+    const left = [...view.tasksOfNode(id)].filter(
+      (task) => isServing(task) && isLingering(view, task) && !isOfGlobalService(view, task),
+    )
     yield { ops: [{ op: 'node.drained', id, untilMs, stopped: namesOf(view, left), isExpired: true }], wakeAtMs: undefined }
   }
 }

@@ -85,7 +85,7 @@ class Stage {
     if (was !== undefined) refuseUpdateOverBudget(tables, was, spec)
     // The plan assumes that dependencies become ready and that the pre-deploy task succeeds.
     const { dependsOn: _dependsOn, preDeploy: _preDeploy, ...ungated } = spec
-    this.#apply([{ op: was ? 'service.update' : 'service.create', id, spec: ungated }, ...newDeploy(tables, id)])
+    this.#apply([{ op: was ? 'service.update' : 'service.create', id, spec: ungated }, ...newDeploy(tables, id, spec)])
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log)
     const unplaced = unplacedOf(tables, id, report)

@@ -3,35 +3,45 @@ import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
-import type { RollbackCause } from '../../model/rollout.js'
+import { lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import { idsIn } from '../../store/apply-service.js'
 import { claimPorts } from '../../store/published-ports.js'
 import type { View } from '../../store/view.js'
 
 /**
- * A rollback that an operator asks for. Without `to`, it restores the latest version that differs and did not fail.
+ * A rollback that an operator asks for. Without `to`, it restores the last good version that differs.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION
  */
 export function requestedRollback(view: View, service: Service, to: number | undefined): Op {
   const { spec, kept = [] } = service
   const numbers = kept.map(({ specVersion }) => specVersion)
-  const target =
-    to ??
-    kept.findLast(
-      ({ specVersion, verdict }) => verdict !== 'failed' && !isDeepStrictEqual(restoredSpec(view, service, specVersion), spec),
-    )?.specVersion
+  const target = to ?? defaultTarget(view, service)
   if (target === undefined || kept.length === 0) {
     const remedy =
       kept.length === 0
         ? 'only an update of its tasks makes one'
-        : `to restore a failed or equal version, set to: ${numbers.join(' or ')}`
+        : `to restore a failed, unproven or equal version, name it with --to, or set to: ${numbers.join(' or ')}`
     const words = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version' })
   }
   if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
   const words = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: target })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where `deploy || rollback` would go too far */
+function defaultTarget(view: View, service: Service): number | undefined {
+  const { spec, rollout, kept = [] } = service
+  if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
+    const words = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rolled back already' })
+  }
+  // A service that never had replicas has no good version to prefer.
+  const wanted = lastGood(kept) === undefined ? 'unproven' : 'good'
+  return kept.findLast(
+    ({ specVersion, verdict }) => verdict === wanted && !isDeepStrictEqual(restoredSpec(view, service, specVersion), spec),
+  )?.specVersion
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Unplaced } from '../../model/service-plan.js'
 import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../scheduler/index.js'
 import { sharesOf } from '../../store/census.js'
 import type { View } from '../../store/view.js'
+import { desiredOf } from '../global.js'
 import { freshnessOf } from '../update.js'
 
 /** @param last The scheduler's last report on the service. There is none if no task was created. */
@@ -14,7 +15,12 @@ export function unplacedOf(view: View, id: string, last: PlacementReport | undef
   const census = view.census(id)
   const stuck = service.rollout?.stuckSinceMs === undefined ? undefined : service.rollout
   const outdated = stuck ? [...sharesOf(census)].filter((share) => !freshnessOf(view, id)?.isCurrent(share)) : []
-  const count = outdated.reduce((sum, { steady }) => sum + steady.size, census.pendingCount)
+  // A global service that suits no node has no task that could be pending, and neither has a job before its scheduled time.
+  const hasNoTasks = spec.mode.isGlobal
+    ? desiredOf(view, spec) === 0
+    : spec.mode.schedule !== undefined && census.cohorts.size === 0
+  const unborn = hasNoTasks && obstacleFor(view, service) !== undefined ? Math.max(1, spec.mode.replicas) : 0
+  const count = outdated.reduce((sum, { steady }) => sum + steady.size, census.pendingCount) || unborn
   if (count === 0) return undefined
   const report = last ?? obstacleFor(view, service)
   if (report === undefined) return { count, why: stuck?.reason ?? 'no suitable node' }

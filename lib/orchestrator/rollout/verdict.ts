@@ -1,14 +1,17 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
-import { isUnderWay, lastGood, type Rollout, type RolloutStep } from '../../model/rollout.js'
+import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../model/rollout.js'
 import { taskId } from '../../model/task.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import type { Silence } from '../fencing.js'
+import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import type { Course } from './course.js'
 import type { Moves } from './exchange.js'
 import type { Failure } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
+import { confirmAfterMs, proofOf } from './proof.js'
 import { rollbackOp } from './rollback.js'
 import type { Tally } from './tally.js'
 
@@ -19,10 +22,10 @@ export interface RolloutVerdict extends PlanStep {
 
 export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
 
-export function verdictOn(course: Course, tally: Tally, moves: Moves): RolloutVerdict {
-  const { service, policy, gate, nowMs } = course
+export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: Silence): RolloutVerdict {
+  const { view, service, spec, policy, gate, nowMs } = course
   const { rollout } = service
-  if (rollout === undefined || !isUnderWay(rollout)) return noVerdict
+  if (rollout === undefined) return noVerdict
   const { specVersion, phase } = rollout
   const { done, total, deadlineAtMs, failures, failed } = tally
   const step: RolloutStep = { specVersion, phase, done, total, failed: [...failures.keys()], reason: '' }
@@ -30,21 +33,36 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves): RolloutVe
   if (gate.state === 'failed') return halt(course, step, gate)
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(course, step, failure)
   if (gate.state === 'open' && tally.open === 0) {
-    const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
-    return record(course, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
+    const proof = restoresGood(course, rollout) ? 'confirmed' : proofOf(course, tally, silence)
+    if (proof === 'confirmed') {
+      const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
+      return record(course, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
+    }
+    if (proof === 'unconfirmed') return { ...record(course, rollout, step), wakeAtMs: nowMs + confirmAfterMs }
+    if (failed.size > 0 && tally.failedAgain.size === failed.size)
+      return halt(course, step, { task: failure?.task, reason: 'the version failed in every slot that it reached' })
   }
+  // Neither wait is the version's fault, so neither has a deadline.
+  if (isIdle(view, service.id, spec)) return record(course, rollout, { ...step, reason: untriedReason })
+  if (![...view.nodes()].some(({ state }) => state === 'ready'))
+    return record(course, rollout, { ...step, reason: 'no node is ready' })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : tally.isMoving || hasMoves) {
     const reason = gate.state === 'wait' ? gate.reason : ''
     return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
-  if (gate.state === 'open' && policy.order === 'start-first' && tally.open <= tally.failedAgain.size)
+  if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
     return pause(course, step, leftBehind(course, tally.open))
   const reason = gate.state === 'wait' ? gate.reason : obstacleOf(course, tally)
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
   const endMs = stuckSinceMs + policy.progressDeadlineMs
   if (nowMs >= endMs) return halt(course, step, { reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
   return record(course, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
+}
+
+/** A version that has run healthy before needs no new proof. */
+function restoresGood({ service: { kept = [] } }: Course, { rollback }: Rollout): boolean {
+  return kept.some(({ specVersion, verdict }) => specVersion === rollback?.to && verdict === 'good')
 }
 
 /** Writes the step, unless the record says the same already. */
@@ -86,7 +104,8 @@ function leftBehind({ view, service }: Course, slots: number): Failure {
   }
 }
 
-function obstacleOf({ view, service, policy }: Course, { serving }: Tally): string {
+function obstacleOf({ view, service, policy }: Course, { serving, open, failed }: Tally): string {
+  if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
   const reasons = report === undefined ? [] : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)

@@ -48,7 +48,7 @@ function serviceCondition({ job, gate, rollout, running, desired, why = '' }: Se
   if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
   if (rollout !== undefined) {
     const { phase, reason, rollback, isDismissed } = rollout
-    const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed'
+    const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
     if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
   if (desired === 0) return { state: 'stopped', tone: 'off', why }

@@ -133,7 +133,8 @@ t.test('failures up to the ratio are tolerated, and each slot counts once', asyn
 
 t.test('with continue every slot is tried, but two versions are never called completed', async (t) => {
   const update = { onFailure: 'continue' as const }
-  t.match(new World({ ...five, update }).deploy('hangs').run().rollout, { phase: 'completed', failed: [1, 2, 3, 4, 5] })
+  t.match(new World({ ...five, update }).deploy('hangs 1 2 3 4').run().rollout, { phase: 'completed', failed: [1, 2, 3, 4] })
+  t.match(new World({ ...five, update }).deploy('hangs').run().rollout, { phase: 'paused', failed: [1, 2, 3, 4, 5] })
   const world = new World({ ...five, ...served, update }).deploy('crashes 2').run()
   t.match(world.rollout, { phase: 'paused', done: 4, reason: /failed twice in 1 slot/ })
   t.equal(world.serving[1], 'v1')

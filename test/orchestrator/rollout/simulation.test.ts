@@ -1,10 +1,12 @@
 /** Random policies, deploys, drains and failures on a simulated cluster. SKEIN_RUNS sets the number of stories. */
 import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
+import { presentService } from '../../../lib/manager/control/present.js'
 import type { Op } from '../../../lib/model/command.js'
-import { isUnderWay } from '../../../lib/model/rollout.js'
+import { defaultMonitorMs, isUnderWay } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
 import type { Task } from '../../../lib/model/task.js'
 import {
@@ -23,7 +25,7 @@ import { isServing, nodeIsGone } from '../../../lib/orchestrator/task-facts.js'
 import { planPlacement } from '../../../lib/scheduler/index.js'
 import { brokenInvariants } from '../../../lib/store/index.js'
 import { type Loss, Managers } from './managers.js'
-import { nextReport, World } from './world.js'
+import { nextReport, restoreOps, stopOps, World } from './world.js'
 
 const stories = fc.record({
   replicas: fc.integer({ min: 2, max: 7 }),
@@ -43,11 +45,29 @@ const stories = fc.record({
   events: fc.array(
     fc.record({
       afterMs: fc.constantFrom(0, 150, 1_000, 5_250, 12_000, 70_000),
-      act: fc.constantFrom('deploy', 'deploy', 'deploy', 'scale', 'crash', 'drain', 'activate', 'down', 'up', 'pause', 'resume'),
+      act: fc.constantFrom(
+        'deploy',
+        'deploy',
+        'deploy',
+        'scale',
+        'crash',
+        'drain',
+        'activate',
+        'down',
+        'up',
+        'pause',
+        'resume',
+        'stop',
+        'stop all',
+        'restore',
+        'all up',
+        'zero',
+        'label',
+      ),
       command: fc.constantFrom('v1', 'v2', 'v3', 'hangs', 'crashes', 'crashes 2', 'missing', 'missing n2'),
       which: fc.nat(2),
     }),
-    { minLength: 3, maxLength: 8 },
+    { minLength: 3, maxLength: 10 },
   ),
   seed: fc.nat(),
 })
@@ -62,19 +82,25 @@ class Simulation {
   readonly #loss: () => Loss
   readonly #minRunning: number
   #nowMs: number
+  #changes = 0
+  /** By command, the longest time for which the simulated workers have run one of its tasks. */
+  readonly #ranMs = new Map<string, number>()
 
   constructor(story: Story, loss: () => Loss) {
     const { replicas, spare, isGlobal, cpus, update } = story
     this.#story = story
     this.#loss = loss
     this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
-    this.#world = new World({
-      mode: isGlobal ? 'global' : { replicas },
-      task: { resources: { reserve: { cpus } } },
-      update,
-      rollback: { ...update, onFailure: 'pause' },
-      availability: { minRunning: this.#minRunning },
-    })
+    this.#world = new World(
+      {
+        mode: isGlobal ? 'global' : { replicas },
+        task: { resources: { reserve: { cpus } } },
+        update,
+        rollback: { ...update, onFailure: 'pause' },
+        availability: { minRunning: this.#minRunning },
+      },
+      { level: 5 },
+    )
     this.#nowMs = this.#world.nowMs
     this.managers = new Managers(this.#world.tables)
   }
@@ -91,11 +117,18 @@ class Simulation {
 
   play(): this {
     for (const event of this.#story.events) {
+      const was = this.service
+      this.#noteRunning()
       this.#insist(this.#opsOf(event))
+      this.#checkClaims(was)
+      if (was.rollout?.phase === 'paused' && /scale|zero|label/.test(event.act))
+        assert.equal(this.service.rollout?.phase, 'paused', 'labels and replicas resume no rollout')
       this.#run(event.afterMs)
     }
+    // A rollout waits without a deadline while no node is ready, or while its service asks for no task.
+    if (![...this.managers.tables.nodes()].some(({ state }) => state === 'ready')) this.#insist(this.#allUp())
     this.#run(61_000)
-    for (let minutes = 0; isUnderWay(this.service.rollout); minutes++) {
+    for (let minutes = 0; isUnderWay(presentService(this.managers.tables, this.service).rollout); minutes++) {
       assert(minutes < 30, 'every rollout ends')
       this.#run(60_000)
     }
@@ -113,11 +146,26 @@ class Simulation {
     assert(node)
     switch (act) {
       case 'deploy':
-        return [{ op: 'service.update', id, spec: this.#world.specFor(command) }, ...newDeploy(tables, id)]
+        return [
+          { op: 'service.update', id, spec: this.#world.specFor(command) },
+          ...newDeploy(tables, id, this.#world.specFor(command)),
+        ]
       case 'scale':
-        return this.#story.isGlobal
-          ? []
-          : [{ op: 'service.update', id, spec: { ...spec, mode: { replicas: this.#story.replicas + which } } }]
+      case 'zero':
+      case 'label': {
+        const mode = { replicas: act === 'zero' ? 0 : this.#story.replicas + which }
+        const next =
+          act === 'label' || this.#story.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
+        return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...newDeploy(tables, id, next)]
+      }
+      case 'stop':
+        return stopOps(tables, node.id)
+      case 'stop all':
+        return [...tables.nodes()].flatMap((each) => stopOps(tables, each.id))
+      case 'restore':
+        return restoreOps(tables, id)
+      case 'all up':
+        return this.#allUp()
       case 'crash': {
         const task = this.#tasks.filter(isServing)[which]?.handle ?? 0
         return [{ op: 'tasks.observe', updates: [{ task, state: 'failed', message: 'killed' }] }]
@@ -135,6 +183,32 @@ class Simulation {
       default:
         return isUnderWay(rollout) || rollout?.phase === 'paused' ? [{ op: 'rollout.steer', id, action: act }] : []
     }
+  }
+
+  #allUp(): readonly Op[] {
+    return [...this.managers.tables.nodes()].map(({ id }) => ({ op: 'node.status', id, state: 'ready', message: 'up' }))
+  }
+
+  #commandOf(specVersion: number): string {
+    return this.managers.tables.spec(this.#world.id, specVersion)?.task.command.join(' ') ?? ''
+  }
+
+  #noteRunning(): void {
+    for (const task of this.#tasks.filter(isServing)) {
+      const command = this.#commandOf(task.specVersion)
+      this.#ranMs.set(command, Math.max(this.#ranMs.get(command) ?? 0, this.#nowMs - task.observedAtMs))
+    }
+  }
+
+  #checkClaims(was: Service): void {
+    const { rollout, specVersion, kept = [] } = this.service
+    if (rollout?.phase === 'completed' && was.rollout?.phase !== 'completed')
+      assert(
+        (this.#ranMs.get(this.#commandOf(specVersion)) ?? 0) >= defaultMonitorMs,
+        'a completed version has run for monitorMs',
+      )
+    for (const each of kept.filter(({ verdict }) => verdict === 'good'))
+      assert(this.#ranMs.has(this.#commandOf(each.specVersion)), 'a good version has run healthy')
   }
 
   /** Clients and workers repeat what was lost with a leader. */
@@ -174,6 +248,7 @@ class Simulation {
     if (planner === planServices)
       assert.deepEqual(this.#servicePlan(), this.#servicePlan(wholeLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
+    this.#noteRunning()
     const plan = runPlanner(planner, this.managers.tables, this.#nowMs)
     if (plan.ops.length === 0) return plan
     if (!this.managers.submit(plan.ops, this.#nowMs, this.#loss())) return this.#carryOut(planner)
@@ -181,6 +256,7 @@ class Simulation {
     this.#checkBudget(tasks)
     this.#checkSurge(tasks)
     this.#checkRecord(was, plan.ops)
+    this.#checkClaims(was)
     return plan
   }
 
@@ -236,13 +312,17 @@ const runs = (usual: number) => ({
   ...(!process.env.SKEIN_RUNS && { seed: 25 }),
 })
 
-t.test('whatever happens, budget and surge hold, planning is calm, and every rollout ends', { timeout: 600_000 }, async (t) => {
-  fc.assert(
-    fc.property(stories, (story) => void new Simulation(story, () => 'never').play()),
-    runs(40),
-  )
-  t.pass()
-})
+t.test(
+  'whatever happens, only what ran is called good, budget and surge hold, planning is calm, and every rollout ends',
+  { timeout: 600_000 },
+  async (t) => {
+    fc.assert(
+      fc.property(stories, (story) => void new Simulation(story, () => 'never').play()),
+      runs(40),
+    )
+    t.pass()
+  },
+)
 
 t.test('leader changes at any moment neither reset nor repeat a step', { timeout: 600_000 }, async (t) => {
   // Elections add log entries, so the versions of the records differ.

@@ -1,9 +1,10 @@
-/** Tables at level 3 with simulated workers and time. The first word of a task's command decides how the task behaves. */
+/** Tables, by default at level 3, with simulated workers and time. The first word of a task's command decides how the task behaves. */
 import assert from 'node:assert/strict'
-import type { Node } from '../../../lib/model/node.js'
+import type { Op } from '../../../lib/model/command.js'
+import { type Node, stoppedNodeMessage } from '../../../lib/model/node.js'
 import type { Rollout } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
-import { isTerminal, type Task, type TaskState } from '../../../lib/model/task.js'
+import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
 import { drainOps, newDeploy } from '../../../lib/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../lib/orchestrator/task-facts.js'
 import { decide } from '../../../lib/store/decide.js'
@@ -33,6 +34,28 @@ export function nextReport(view: View, task: Task): Report | undefined {
   return kind === 'crashes' ? after(3_000, 'failed') : undefined
 }
 
+/** A node stops in order: its tasks end, and it is down. */
+export function stopOps(view: View, node: string): readonly Op[] {
+  const updates = [...view.tasksOfNode(node)].map(({ handle }) => ({
+    task: handle,
+    state: 'shutdown' as const,
+    message: stoppedMessage,
+  }))
+  return [
+    { op: 'tasks.observe', updates },
+    { op: 'node.status', id: node, state: 'down', message: stoppedNodeMessage },
+  ]
+}
+
+/** What a restore does to a service: its record stays, its tasks are gone, and no node has joined yet. */
+export function restoreOps(view: View, service: string): readonly Op[] {
+  const tasks = [...view.tasksOfService(service)].map(({ handle }) => handle)
+  return [
+    { op: 'tasks.remove', tasks },
+    ...[...view.nodes()].map(({ id }): Op => ({ op: 'node.status', id, state: 'down', message: '' })),
+  ]
+}
+
 /** A port that the cluster chooses, which makes start-first the default. */
 export const served = { ports: [{ name: 'http' }] }
 
@@ -49,13 +72,16 @@ export class World extends BenchCluster {
   mostStarted = 0
   readonly #shape: ServiceShape
 
-  constructor(shape: ServiceShape, { nodes = 3, first = 'v1', ...node }: NodeShape & { nodes?: number; first?: string } = {}) {
-    super({ level: 3 })
+  constructor(
+    shape: ServiceShape,
+    { nodes = 3, first = 'v1', level = 3, ...node }: NodeShape & { nodes?: number; first?: string; level?: number } = {},
+  ) {
+    super({ level })
     this.#shape = shape
     this.nodeIds = Array.from({ length: nodes }, (_, index) => this.node(`n${index + 1}`, node))
     for (const { id, description } of [...this.tables.nodes()]) {
       assert(description)
-      const software = { version: '0.3.0', level: 3 }
+      const software = { version: `0.${level}.0`, level }
       this.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
     }
     this.apply(...decide(this.tables, [{ op: 'service.create', id: this.id, spec: specOf('web', running(first, shape)) }]))
@@ -82,7 +108,8 @@ export class World extends BenchCluster {
 
   deploy(command: string, shape: ServiceShape = {}): this {
     const { id, tables } = this
-    this.apply(...decide(tables, [{ op: 'service.update', id, spec: this.specFor(command, shape) }, ...newDeploy(tables, id)]))
+    const spec = this.specFor(command, shape)
+    this.apply(...decide(tables, [{ op: 'service.update', id, spec }, ...newDeploy(tables, id, spec)]))
     return this
   }
 

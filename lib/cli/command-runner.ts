@@ -1,0 +1,20 @@
+import { Command, type ParseOptionsResult } from 'commander'
+
+/** Reads `[flags] TARGET [flags] [--] COMMAND…`. From the first word of the command on, no word is a flag of skein. */
+class CommandRunner extends Command {
+  override parseOptions(given: string[]): ParseOptionsResult {
+    const first = super.parseOptions(given)
+    const [target, ...rest] = first.operands
+    const isLiteral = given[given.length - first.operands.length - 1] === '--'
+    if (target === undefined || isLiteral || first.unknown.length > 0) return first
+    const { operands, unknown } = super.parseOptions(rest)
+    return { operands: [target, ...operands], unknown }
+  }
+}
+
+/** Adds a subcommand whose arguments are a target and a user's command. */
+export function addCommandRunner(parent: Command, name: string, args: string): Command {
+  const command = new CommandRunner(name).copyInheritedSettings(parent).arguments(args)
+  parent.addCommand(command)
+  return command.passThroughOptions()
+}

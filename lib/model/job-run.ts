@@ -1,0 +1,47 @@
+/** The replicated history of a job's runs. It needs level 5 and holds no `undefined`. */
+
+/** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
+export const runStates = ['running', 'succeeded', 'failed', 'timed-out', 'stopped'] as const
+export type RunState = (typeof runStates)[number]
+
+/** More runs make every read of the service larger. Events reach further back. */
+export const runsKept = 10
+
+export interface RunRecord {
+  /** The spec version of the run's tasks. */
+  readonly specVersion: number
+  readonly state: RunState
+  readonly startedAtMs: number
+  readonly endedAtMs?: number
+  /** The wall clock time of the schedule that the run serves. Absent if a person or a deploy started the run. */
+  readonly scheduledForMs?: number
+  /** Why the run did not succeed. */
+  readonly why?: string
+  readonly exitCode?: number
+}
+
+/** Consecutive times of a schedule that got no run. Both ends are wall clock times of the schedule. */
+export interface SkippedTimes {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly why: string
+}
+
+/** The leader's operations on the runs of a job. Each is skipped unless the job is at `specVersion`, so none takes effect twice. */
+export type JobOp =
+  /** Begins a scheduled run as the next spec version. `forMs` needs level 5. */
+  | {
+      readonly op: 'job.start'
+      readonly id: string
+      readonly specVersion: number
+      readonly wallMs: number
+      readonly forMs?: number
+    }
+  /** Adds a run that is `running`, or ends the latest run. */
+  | {
+      readonly op: 'job.record'
+      readonly id: string
+      readonly specVersion: number
+      readonly run: Pick<RunRecord, 'specVersion' | 'state' | 'why' | 'exitCode'>
+    }
+  | { readonly op: 'job.skip'; readonly id: string; readonly specVersion: number; readonly times: SkippedTimes }
