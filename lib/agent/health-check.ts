@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type HealthCheck, healthTimes } from '../model/health.js'
+import { engineLostMessage } from '../model/task.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs } from './health-rules.js'
 import { pauseOrThrow, within } from './waits.js'
@@ -41,6 +42,8 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   for (;;) {
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
     const fault = await probeWithin(watch, times.timeoutMs, signal)
+    // The probe never reached the task. If the engine stays away, the unit ends.
+    if (fault === engineLostMessage) continue
     const health = healthAfter(was, fault, clock.now() - beganMs, times)
     onProbe(fault)
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health

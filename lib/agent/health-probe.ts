@@ -2,10 +2,11 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
-import { messageOf } from '../base/errors.js'
+import { isSkeinError, messageOf } from '../base/errors.js'
 import type { Assigned, Unit } from '../drivers/driver.js'
 import type { HealthCheck } from '../model/health.js'
 import { hasOwnAddress } from '../model/port.js'
+import { engineLostMessage } from '../model/task.js'
 
 export interface ProbeTarget {
   readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>
@@ -32,7 +33,7 @@ export async function probe(
     const address = addressOf((http ?? tcp)?.port, target)
     return await (http === undefined ? probeTcp(address, signal) : probeHttp(address, http.path, signal))
   } catch (error) {
-    return messageOf(error)
+    return isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') ? engineLostMessage : messageOf(error)
   }
 }
 
@@ -42,7 +43,7 @@ async function probeCommand(command: readonly string[], { unit }: ProbeTarget, s
   const onOutput = (_stream: string, data: Uint8Array): void => {
     output = Buffer.concat([output, data]).subarray(-outputBytesMax)
   }
-  const code = await unit.exec(command, { signal, onOutput })
+  const code = await unit.exec(command, { signal, onOutput, isProbe: true })
   if (code === 0) return undefined
   const text = output
     .toString()

@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../base/assert.js'
-import { canAdvance, type DesiredState, isTerminal, rank, type TaskState } from '../model/task.js'
+import { canAdvance, type DesiredState, engineLostMessage, isTerminal, rank, type TaskState } from '../model/task.js'
 
 /**
  * The state machine of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
@@ -97,7 +97,8 @@ function observation(observed: TaskState, outcome: Outcome): Observation {
       return { state: 'failed', message: outcome.why }
     case 'ended':
       return {
-        state: outcome.code === 0 ? 'complete' : 'failed',
+        // A program may exit with 0 on the signal of an engine that shuts down. Its work is not done.
+        state: outcome.code === 0 && outcome.why !== engineLostMessage ? 'complete' : 'failed',
         message: outcome.why ?? (outcome.code === 0 ? 'finished' : `exited with code ${outcome.code}`),
         exitCode: outcome.code,
       }

@@ -11,7 +11,7 @@ import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startingMessage } from '../model/health.js'
-import { type DesiredState, isTerminal, neverStartedMessage } from '../model/task.js'
+import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-machine.js'
@@ -387,6 +387,9 @@ export class TaskRunner {
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaving.abort()
+    // Probes fail while an engine shuts its containers down.
+    if (this.#failedHealth !== undefined && stopped.type === 'gone' && stopped.end.why === engineLostMessage)
+      return this.#learned({ type: 'ended', ...stopped.end })
     if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
     const localReason = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
     if (localReason !== undefined && stuck !== undefined) {
@@ -452,5 +455,14 @@ export function assignedOf(
 ): Assigned {
   const { id, service, serviceName, slot } = task
   const spec = withServiceVariables(withOwnPorts(filledSpec(task, node), task.ownPorts), task.serviceVariables)
-  return { id, service, serviceName, slot: String(slot), spec, secrets, configs }
+  return {
+    id,
+    service,
+    serviceName,
+    slot: String(slot),
+    spec,
+    secrets,
+    configs,
+    ...(task.desired === 'ready' && { isHeld: true }),
+  }
 }

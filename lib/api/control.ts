@@ -323,6 +323,7 @@ const verbSchemas = {
   ...imageSchemas,
   ...httpSchemas,
   'images.pin': v.strictObject({ spec, explain: v.exactOptional(v.literal(true)) }),
+  'volumes.reserve': v.strictObject({ specs: v.array(spec) }),
   'secrets.create': newPayload,
   'secrets.get': byRef,
   'secrets.matches': v.strictObject({ ref, data: bytes }),

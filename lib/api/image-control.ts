@@ -1,6 +1,6 @@
 /** The control verbs for images, registries and volumes. */
 import * as v from 'valibot'
-import type { BuildOutput, BuildSettings, EngineCalls } from '../drivers/engine-store.js'
+import type { Admission, BuildOutput, BuildSettings, EngineCalls } from '../drivers/engine-store.js'
 import type { Credentials } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import { mapOf } from '../model/validate.js'
@@ -29,16 +29,23 @@ export interface ImageVerbs {
   'volumes.list': [Record<never, never>, List<Volume>]
   'volumes.get': [{ readonly name: string }, Volume]
   'volumes.remove': [{ readonly name: string; readonly force: boolean }, null]
+  'volumes.bind': [OnNode<{ readonly name: string; readonly empty: boolean }>, Volume]
+  /** Binds the data of services that are about to be created one by one. */
+  'volumes.reserve': [{ readonly specs: readonly ServiceSpec[] }, null]
+  /** Called by the node `ref` before it creates the container of one of its tasks. */
+  'volumes.admit': [{ readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] }, Admission]
 }
 
 const short = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(512))
+/** A path, with the name of a service and a slot. */
+const long = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const texts = v.optional(mapOf(v.string(), v.string()))
 const ofBuild = { node: short, build: short }
 /** Service account keys, which some registries take as passwords, have a few thousand characters. */
 export const passwordCharsMax = 16_384
 
-/** `images.pin` is listed with the other verbs that take a spec. */
+/** `images.pin` and `volumes.reserve` are listed with the other verbs that take a spec. */
 export const imageSchemas = {
   'images.credentials': v.strictObject({ ref: short, image: short }),
   'images.progress': v.strictObject({ ref: short, image: short, words: short }),
@@ -68,6 +75,8 @@ export const imageSchemas = {
   'registries.logout': v.strictObject({ registry: short }),
   'registries.list': v.strictObject({}),
   'volumes.list': v.strictObject({}),
-  'volumes.get': v.strictObject({ name: short }),
-  'volumes.remove': v.strictObject({ name: short, force: v.boolean() }),
+  'volumes.get': v.strictObject({ name: long }),
+  'volumes.remove': v.strictObject({ name: long, force: v.boolean() }),
+  'volumes.bind': v.strictObject({ name: long, node: short, empty: v.boolean() }),
+  'volumes.admit': v.strictObject({ ref: short, task: short, imagePaths: v.array(long) }),
 } as const

@@ -39,6 +39,8 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
     volumes: {
       list: (o) => call('volumes.list', {}, o),
       get: (name, o) => call('volumes.get', { name }, o),
+      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, ['empty']),
+      reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
       remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, ['force'])),
     },
   }

@@ -1,4 +1,5 @@
 /** The keys of a service that apply to containers only. */
+import { resolve } from 'node:path'
 import type { ContainerSettings } from '../model/container.js'
 import type { RestartPolicy } from '../model/service.js'
 import { readBuild } from './build.js'
@@ -18,6 +19,7 @@ import {
   unlessEmpty,
   type Values,
 } from './readers.js'
+import { seccompFileOf, seccompOptionOf } from './seccomp.js'
 import type { FileContext } from './service.js'
 import { isNothing } from './source.js'
 import { readMount, readTmpfs } from './volumes.js'
@@ -46,7 +48,7 @@ export function containerKeys(context: FileContext) {
     privileged: readFlag,
     cap_add: listOf(readScalar),
     cap_drop: listOf(readScalar),
-    security_opt: listOf(readScalar),
+    security_opt: listOf((field, findings) => readSecurityOption(field, context, findings)),
     sysctls: readLabels,
     ulimits: recordOf(readUlimit),
     extra_hosts: readHosts,
@@ -92,7 +94,8 @@ export function containerSettings(given: ContainerValues): ContainerSettings {
     ulimits: given.ulimits,
     hosts: given.extra_hosts,
     dns: unlessEmpty(defined({ servers: given.dns, search: given.dns_search, options: given.dns_opt })),
-    devices: given.devices,
+    devices: given.devices?.some(isCdiName) ? unlessEmpty(given.devices.filter((each) => !isCdiName(each))) : given.devices,
+    cdiDevices: unlessEmpty(given.devices?.filter(isCdiName)),
     shmBytes: given.shm_size || undefined,
     oomScoreAdj: given.oom_score_adj,
     logging: unlessEmpty(given.logging),
@@ -123,9 +126,23 @@ function readHosts(field: Field, findings: Findings): readonly string[] | undefi
   })
 }
 
+function isCdiName(device: string): boolean {
+  return /^[^/].*=/.test(device)
+}
+
+/** The engine takes a seccomp profile as text, so its file is read here. */
+function readSecurityOption(field: Field, { lines, contents }: FileContext, findings: Findings): string | undefined {
+  const option = readScalar(field, findings)
+  const file = option === undefined ? undefined : seccompFileOf(option)
+  if (file === undefined) return option
+  const path = resolve(lines.dirOf(field.line), file)
+  const content = contents.get(path)
+  if (content === undefined) return undefined
+  if (!('text' in content)) return refuse(field, `${path} ${content.why}`, findings)
+  return seccompOptionOf(content.text) ?? refuse(field, `${path} is not a seccomp profile; expected a JSON object`, findings)
+}
+
 function readDevice(field: Field, findings: Findings): string | undefined {
-  if (field.source.kind === 'scalar' && /^[^/].*=/.test(field.source.text))
-    return report(field, 'CDI names are not resolved; give the path of the device', findings)
   if (field.source.kind !== 'map') return readText(field, findings)
   const {
     source,

@@ -1,6 +1,7 @@
 /** Docker's short forms of mounts, shared by stack files and flags. */
 import { resolve } from 'node:path'
 import type { Mount, TmpfsMount } from '../model/mount.js'
+import { tmpfsOptionForm } from '../model/mount-schema.js'
 import { parseMemoryBytes } from './memory.js'
 
 export const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'] as const
@@ -40,7 +41,7 @@ export function parseVolume(text: string, bases: Bases): ParsedMount<Mount> | un
   return { mount: { type: 'bind', source: hostPath(source, bases), ...common, ...more }, ignored }
 }
 
-/** Parses `TARGET[:size=64m,mode=1777,ro]`. */
+/** Parses `TARGET[:size=64m,mode=1777,ro,exec,uid=1000]`. */
 export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
   const [target = '', options] = text.split(':')
   let mount: TmpfsMount = { type: 'tmpfs', target }
@@ -51,6 +52,7 @@ export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
     if (sizeBytes !== undefined) mount = { ...mount, sizeBytes }
     else if (key === 'mode' && /^[0-7]{3,5}$/.test(value)) mount = { ...mount, mode: Number.parseInt(value, 8) }
     else if (option === 'ro') mount = { ...mount, readOnly: true }
+    else if (tmpfsOptionForm.test(option)) mount = { ...mount, options: [...(mount.options ?? []), option] }
     // These four are the engine's defaults.
     else if (!['rw', 'noexec', 'nosuid', 'nodev'].includes(option)) ignored.push(option)
   }

@@ -11,9 +11,15 @@ import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessE
 import { isNothing, type Source } from './source.js'
 
 /** Maps a name in the file to the settings that every mount of the volume carries. */
-export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions'>>
+export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions' | 'shared'>>
 
-const readDefinition = mapOf({ ...identityKeys, driver: readScalar, driver_opts: readLabels, labels: readLabels })
+const readDefinition = mapOf({
+  ...identityKeys,
+  driver: readScalar,
+  driver_opts: readLabels,
+  labels: readLabels,
+  'x-skein-shared': readFlag,
+})
 
 export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {
   const volumes = definitionsOf(root, 'volumes', findings).map((field) => {
@@ -21,7 +27,7 @@ export function readStackVolumes(root: Source, stack: string, findings: Findings
     const { name: source, isExternal } = identityOf(given, field.key, stack)
     const labels = { ...given.labels, [namespaceLabel]: stack }
     const settings = defined({ labels, driver: given.driver, driverOptions: unlessEmpty(given.driver_opts) })
-    return [field.key, { source, ...(!isExternal && settings) }] as const
+    return [field.key, { source, ...(!isExternal && settings), ...(given['x-skein-shared'] && { shared: true }) }] as const
   })
   return new Map(volumes)
 }
@@ -63,6 +69,7 @@ const readMountKeys = mapOf(
     source: readScalar,
     target: readText,
     read_only: readFlag,
+    'x-skein-shared': readFlag,
     bind: mapOf({ propagation: choiceOf(...propagations), create_host_path: readFlag }, knownBindKeys),
     volume: mapOf({
       nocopy: readFlag,
@@ -76,16 +83,18 @@ const readMountKeys = mapOf(
 )
 
 function readLongForm(field: Field, bases: Bases, findings: Findings): Mount | undefined {
-  const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = readMountKeys(field, findings)
+  const given = readMountKeys(field, findings)
+  const { type = 'volume', source, target, read_only: readOnly, bind, volume, tmpfs } = given
+  const shared = given['x-skein-shared'] || undefined
   if (target === undefined) return refuse(field, 'missing `target`, the path in the container', findings)
   switch (type) {
     case 'volume':
-      return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels }) }
+      return { type, target, ...defined({ source, readOnly, noCopy: volume?.nocopy, labels: volume?.labels, shared }) }
     case 'tmpfs':
       return { type, target, ...defined({ readOnly, sizeBytes: tmpfs?.size, mode: tmpfs?.mode }) }
     case 'bind': {
       if (source === undefined) return refuse(field, 'missing `source`, the path on the node', findings)
-      const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path })
+      const options = defined({ readOnly, propagation: bind?.propagation, createSource: bind?.create_host_path, shared })
       return { type, source: hostPath(source, bases), target, ...options }
     }
     default:

@@ -57,6 +57,8 @@ export interface Assigned {
   /** The service's name. `service` is its id. */
   readonly serviceName?: string
   readonly slot: string
+  /** The task is prepared early, and starts only after its predecessor has stopped. */
+  readonly isHeld?: boolean
   readonly spec: ResolvedServiceSpec['task']
   /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
   readonly secrets: ReadonlyMap<string, Uint8Array>
@@ -94,6 +96,8 @@ export interface TerminalSize {
 
 export interface ExecOptions {
   readonly signal: AbortSignal
+  /** The command is a health probe, which must not outlive an abort. */
+  readonly isProbe?: boolean
   /** Receives the output. If it returns a promise, the driver waits for it before reading more. */
   readonly onOutput?: (stream: 'stdout' | 'stderr', data: Uint8Array) => unknown
   /** Bytes for standard input, and new sizes of the terminal. Default: no input. */

@@ -14,7 +14,36 @@ export interface EngineVolume {
   readonly isOnNodeDisk: boolean
   /** A task of this cluster created the volume. */
   readonly isOurs: boolean
+  /** Equal for peers that share an engine. Releases before 0.5.0 send none. */
+  readonly identity?: string
 }
+
+/** What a node has under the name of a volume, or at a path. */
+export interface DataFinding {
+  /** `unknown`: network storage, or a path that the peer cannot look at. */
+  readonly state: 'present' | 'missing' | 'unknown'
+  /** `KIND:VALUE`, which a later volume of the same name does not have. Empty if nothing tells them apart. */
+  readonly mark: string
+  /** Known for directories only. */
+  readonly isEmpty: boolean
+  /** A task of this cluster created the volume. */
+  readonly isOurs: boolean
+  /** The names of the running containers of other tools that mount it writable. */
+  readonly writers: readonly string[]
+}
+
+/** A volume that holds an image's own VOLUME for one slot. A global service has slot 0. */
+export interface SlotVolume {
+  readonly name: string
+  readonly service: string
+  readonly slot: number
+}
+
+/** The leader's answer to a task that is about to mount data. */
+export type Admission =
+  | { readonly type: 'wait' }
+  /** `existing`: the paths that have data, and that the engine must not create again. */
+  | { readonly type: 'go'; readonly existing: readonly string[]; readonly isGlobal: boolean }
 
 /** The settings of a build, as `docker build` has them. */
 export interface BuildSettings {
@@ -73,6 +102,9 @@ export interface EngineCalls {
   /** Forgets a build, and cancels it if it still runs. */
   endBuild: [{ readonly build: string }, null]
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
+  /** One finding for each volume's name or absolute path. */
+  inspectData: [{ readonly sources: readonly string[] }, readonly DataFinding[]]
+  listSlotVolumes: [Record<never, never>, readonly SlotVolume[]]
   removeVolume: [{ readonly name: string }, null]
 }
 
@@ -90,7 +122,10 @@ export interface EngineStoreHost {
   readonly cluster: string
   /** The node's present name. */
   nodeName?(): string
+  readonly node: string
   credentials(image: string, signal: AbortSignal): Promise<Credentials | undefined>
+  /** Asks whether the task's data is what the cluster expects. @param imagePaths The image's VOLUME paths that no mount covers. */
+  admit(task: string, imagePaths: readonly string[], signal: AbortSignal): Promise<Admission>
   /** Reports that a pull has advanced. Never throws. */
   progress(image: string, words: string): void
 }

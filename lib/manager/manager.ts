@@ -24,6 +24,7 @@ import { KeyringKeeper } from './duties/keyring-keeper.js'
 import { type Duty, Leadership } from './duties/leadership.js'
 import { LevelKeeper } from './duties/level-keeper.js'
 import { RootKeeper } from './duties/root-keeper.js'
+import { VolumeKeeper } from './duties/volume-keeper.js'
 import { Engines } from './engines/engines.js'
 import { AcmeKeeper } from './http/acme-keeper.js'
 import { CertificateWatch } from './http/certificate-watch.js'
@@ -493,6 +494,7 @@ export class Manager {
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
       new ImageKeeper(this.store, clock, this.#engines),
       ...this.#newCertificateDuties(),
+      new VolumeKeeper(this.store, clock, this.#engines),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),

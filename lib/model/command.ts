@@ -10,6 +10,7 @@ import type { Availability, NodeDescription, NodeRole, NodeState } from './node.
 import type { RollbackCause, RolloutStep } from './rollout.js'
 import type { Ensured, ServiceSpec } from './service.js'
 import type { DesiredState, TaskState } from './task.js'
+import type { VolumeBinding } from './volume.js'
 /**
  * The content of a raft log entry: a list of operations that is applied atomically.
  * Operations refer to tasks by handle and to slots by range, which keeps entries small.
@@ -179,6 +180,10 @@ export type Op =
   /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
   | { readonly op: 'volume.adopt'; readonly name: string; readonly node?: string }
   | { readonly op: 'volume.forget'; readonly name: string }
+  /** Replaces the binding of a volume or a path. */
+  | ({ readonly op: 'volume.bind'; readonly node: string } & Omit<VolumeBinding, 'node' | 'nodeName'>)
+  /** Records what identifies the data. Skipped unless the name is bound to this node. */
+  | { readonly op: 'volume.mark'; readonly name: string; readonly node: string; readonly mark: string }
   /** The leader sealed the value for this id, so the log never holds the plaintext. */
   | {
       readonly op: 'secret.create'

@@ -52,6 +52,7 @@ export const containerSchema = object({
     }),
   ),
   devices: words(/^\/[^:\0]+(?::\/[^:\0]+)?(?::[rwm]{1,3})?$/, '/dev/on-host[:/dev/in-container][:rwm]', 'devices'),
+  cdiDevices: words(/^[-\w.]+\/[-\w.]+=[-\w.:]+$/, 'a CDI name such as nvidia.com/gpu=all', 'devices'),
   shmBytes: optional(wholeNumber(1, Number.MAX_SAFE_INTEGER, 'bytes')),
   oomScoreAdj: optional(wholeNumber(-1000, 1000, 'higher is killed first')),
   logging: optional(object({ driver: optional(text(wordForm, 'a logging driver such as local')), options: texts })),

@@ -31,6 +31,8 @@ export interface ContainerSettings {
   }
   /** Each `/dev/on-host[:/dev/in-container[:rwm]]`. */
   readonly devices?: readonly string[]
+  /** Names of the Container Device Interface, such as `nvidia.com/gpu=all`. The node's engine must have CDI switched on. */
+  readonly cdiDevices?: readonly string[]
   readonly shmBytes?: number
   readonly oomScoreAdj?: number
   readonly logging?: { readonly driver?: string; readonly options?: Readonly<Record<string, string>> }

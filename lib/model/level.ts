@@ -109,6 +109,8 @@ const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'registry.logout': 3,
   'volume.adopt': 3,
   'volume.forget': 3,
+  'volume.bind': 5,
+  'volume.mark': 5,
 }
 
 /**

@@ -21,6 +21,8 @@ import {
 const mountsMax = 128
 /** Docker's rule for the names of volumes. */
 export const volumeNameForm = /^[A-Za-z0-9][-\w.]{1,254}$/
+export const tmpfsOptionForm =
+  /^(?:exec|suid|dev|(?:no)?(?:dir|rel|strict)?atime|a?sync|dirsync|(?:uid|gid|nr_inodes|nr_blocks|size)=\d{1,20}[kmg%]?)$/
 const volumeWords = 'a volume name of 2 to 255 letters, digits, - _ and .; for a path on the node use type "bind"'
 
 const path = text(/^\/[^\0]{0,4095}$/, 'an absolute path')
@@ -35,17 +37,20 @@ const schemas = {
     labels: optional(pairs),
     driver: optional(text(/^\w[-\w./:]{0,254}$/, 'the name of a volume driver')),
     driverOptions: optional(pairs),
+    shared: optional(flag()),
   }),
   bind: object({
     ...common,
     source: path,
     createSource: optional(flag()),
+    shared: optional(flag()),
     propagation: optional(oneOf(['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'])),
   }),
   tmpfs: object({
     ...common,
     sizeBytes: optional(wholeNumber(1, Number.MAX_SAFE_INTEGER, 'bytes')),
     mode: optional(wholeNumber(0, 0o7777, 'permission bits, such as 0o1777')),
+    options: optional(listOf(text(tmpfsOptionForm, 'an option of a tmpfs, such as exec or uid=1000'), 32, 'options')),
   }),
 }
 

@@ -14,6 +14,8 @@ export interface VolumeMount {
   /** The engine's volume driver. Default 'local'. */
   readonly driver?: string
   readonly driverOptions?: Readonly<Record<string, string>>
+  /** Any node's volume of this name will do, so the task is bound to no node. */
+  readonly shared?: boolean
 }
 
 export interface BindMount {
@@ -22,8 +24,10 @@ export interface BindMount {
   readonly source: string
   readonly target: string
   readonly readOnly?: boolean
-  /** Create a missing source as a directory instead of rejecting the task. */
+  /** Create a missing source as a directory instead of rejecting the task. If writable, it binds the slot to its node. */
   readonly createSource?: boolean
+  /** Any node's directory at this path will do, so the task is bound to no node. */
+  readonly shared?: boolean
   readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
 }
 
@@ -34,4 +38,6 @@ export interface TmpfsMount {
   readonly sizeBytes?: number
   /** Permission bits, such as 0o1777. */
   readonly mode?: number
+  /** Further options as `docker run --tmpfs` takes them, such as `exec` or `uid=1000`. */
+  readonly options?: readonly string[]
 }

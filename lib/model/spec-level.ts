@@ -48,6 +48,7 @@ const container: Table<ContainerSettings> = {
   hosts: 3,
   dns: [3, { servers: 3, search: 3, options: 3 }],
   devices: 3,
+  cdiDevices: 5,
   shmBytes: 3,
   oomScoreAdj: 3,
   logging: [3, { driver: 3, options: 3 }],
@@ -70,6 +71,8 @@ const mount: Table<Mount> = {
   propagation: 3,
   sizeBytes: 3,
   mode: 3,
+  shared: 5,
+  options: 5,
 }
 
 const health: Table<HealthCheck> = {

@@ -125,6 +125,8 @@ export const settledMs = 60_000
 /** True if the task's peer or engine died: the peer reported this, or its ephemeral node's record was deleted. */
 export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
   return (
-    message === restartedMessage || message === engineLostMessage || (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
+    message === restartedMessage ||
+    message.startsWith(engineLostMessage) ||
+    (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
   )
 }

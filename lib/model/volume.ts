@@ -1,10 +1,16 @@
-/** Named volumes, and the rule for which of them tie a task to one node. Pure. */
+/** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
+import { posix } from 'node:path'
 import type { VolumeMount } from './mount.js'
+import { oneOffLabel, preDeployLabels } from './one-off.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { fillTemplates, hasTemplate, withServiceFacts } from './task-templates.js'
 
-/** The replicated record of where a volume's data is. */
+/** From this level on, paths are bound too, and bindings have `mark` and `awaits`. */
+export const marksLevel = 5
+
+/** The replicated record of where the data of a volume or a path is. */
 export interface VolumeBinding {
+  /** A volume's name, or `PATH@SERVICE.SLOT`. */
   readonly name: string
   /** The node's id. Undefined for an existing volume that turned out to be network storage. */
   readonly node: string | undefined
@@ -12,31 +18,93 @@ export interface VolumeBinding {
   readonly nodeName: string
   /** False until a task has started with the volume. Until then, a task that ends unprepared releases the binding. */
   readonly hasData: boolean
+  /** Tells the volume from a later one of the same name. Absent until the node has been asked. */
+  readonly mark?: string
+  /** `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted. */
+  readonly awaits?: 'writers' | 'creation'
 }
 
-const none: readonly string[] = []
+/** The mark of a path that the engine has, but that its peer cannot see. */
+export const unseenMark = 'unseen'
+
+/** The prefix of the message of a task that may not start because of its data. */
+export const dataWaitWords = 'waits for its data: '
+
+/** The action of the event that names the VOLUME paths of an image whose data does not follow the task. */
+export const unboundAction = 'unbound'
+
+/** A volume or a path on the node's disk, as one slot mounts it. */
+export interface SlotData {
+  /** The name of the slot's binding. */
+  readonly name: string
+  /** The volume's name, or the path. */
+  readonly source: string
+  readonly isWritten: boolean
+  /** False for a path that is only read, or that a one-off job mounts. The task then follows the bindings of other services. */
+  readonly binds: boolean
+}
+
+const none: readonly never[] = []
 
 /** The names of a slot's volumes. A name that depends on the node or on the attempt keeps those templates. */
-export function volumesOf(
-  spec: ResolvedServiceSpec,
-  service: string,
-  slot: number,
-  include: (mount: VolumeMount) => boolean = () => true,
-): readonly string[] {
+export function volumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
   if (spec.task.mounts === undefined) return none
-  const facts = { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) }
   return (withServiceFacts(spec).mounts ?? []).flatMap((mount) =>
-    mount.type === 'volume' && mount.source !== undefined && include(mount) ? [fillTemplates(mount.source, facts)] : [],
+    mount.type === 'volume' && mount.source !== undefined ? [fillForSlot(mount.source, spec, service, slot)] : [],
   )
 }
 
-/** The volumes that a slot's tasks must follow. A global service has a separate volume on each node instead. */
-export function boundVolumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
+/** The data that a slot's tasks must follow. A global service has separate data on each node instead. */
+export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly SlotData[] {
   if (spec.task.mounts === undefined || spec.mode.isGlobal) return none
-  return volumesOf(spec, service, slot, isOnNodeDisk).filter((name) => !hasTemplate(name))
+  const isOneOff = spec.mode.job !== undefined && (oneOffLabel in spec.labels || preDeployLabels.service in spec.labels)
+  return (withServiceFacts(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
+    if (mount.type === 'tmpfs' || mount.source === undefined || mount.shared === true) return none
+    const source = fillForSlot(mount.source, spec, service, slot)
+    const isWritten = mount.readOnly !== true
+    if (hasTemplate(source)) return none
+    if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
+    if (mount.createSource !== true) return none
+    const path = posix.resolve(source)
+    return [{ name: `${path}@${spec.name}.${slot}`, source: path, isWritten, binds: isWritten && !isOneOff }]
+  })
+}
+
+/** The named volumes among `dataOf`. */
+export function boundVolumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
+  return dataOf(spec, service, slot).flatMap(({ name }) => (isPath(name) ? [] : [name]))
 }
 
 /** With another driver or with driver options, the data is taken to be reachable from every node. */
 export function isOnNodeDisk({ driver = 'local', driverOptions = {} }: Pick<VolumeMount, 'driver' | 'driverOptions'>): boolean {
   return driver === 'local' && Object.keys(driverOptions).length === 0
+}
+
+/** @param name The name or the source of a binding. */
+export function isPath(name: string): boolean {
+  return name.startsWith('/')
+}
+
+/** The volume's name or the path that a binding stands for. */
+export function sourceOf(name: string): string {
+  return isPath(name) ? name.slice(0, name.lastIndexOf('@')) : name
+}
+
+/** A binding's name without its service. Slots with the same key mean the same data. */
+export function keyOf(name: string): string {
+  return isPath(name) ? `${sourceOf(name)}@${name.slice(name.lastIndexOf('.'))}` : name
+}
+
+/** `volume NAME` or `directory PATH`, for messages. */
+export function dataWords(name: string): string {
+  return `${isPath(name) ? 'directory' : 'volume'} ${sourceOf(name)}`
+}
+
+/** The command that binds the data, ready for a shell. */
+export function bindCommand(name: string, node = 'NODE'): string {
+  return `skein volume bind ${/^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`} ${node}`
+}
+
+function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {
+  return fillTemplates(text, { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) })
 }

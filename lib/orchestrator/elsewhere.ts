@@ -2,9 +2,8 @@
 
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
-import { couldRun, speaksAgainstNode } from '../scheduler/index.js'
+import { couldRun, homesFor, speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
-import { homesOfTask } from '../store/volume-queries.js'
 import { ViewCache } from './view-cache.js'
 
 /**
@@ -13,7 +12,7 @@ import { ViewCache } from './view-cache.js'
  */
 export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec, last: Task): 'now' | 'later' | undefined {
   if (last.observed !== 'rejected' || last.node === undefined || last.pinnedNode !== undefined) return undefined
-  if (homesOfTask(view, last).length > 0) return undefined
+  if (homesFor(view, last).length > 0) return undefined
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {

@@ -3,6 +3,7 @@
 import { assert } from '../base/assert.js'
 import { formatClaim } from '../model/port.js'
 import type { Resources } from '../model/resources.js'
+import { dataWords } from '../model/volume.js'
 import type { VolumeHome } from '../store/volume-queries.js'
 import { type Filters, refusal } from './filters.js'
 import type { Group } from './groups.js'
@@ -148,7 +149,7 @@ export function describeReason(reason: PlacementReason): string {
     case 'runtime':
       return `on ${nodes} (${reason.names.join(', ')}) ${reason.obstacle}`
     case 'volume':
-      return `${nodes} ${lack} the volume ${reason.home.volume}, which is on ${reason.home.nodeName}`
+      return `${nodes} ${lack} the ${dataWords(reason.home.volume)}, which is on ${reason.home.nodeName}`
     case 'driver':
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':

@@ -7,6 +7,7 @@
  */
 export { describeReason, type PlacementReason, type PlacementReport, summaryOf } from './explain.js'
 export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
+export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
 export {
   obstacleFor,
@@ -18,4 +19,4 @@ export {
   roomFor,
 } from './scheduler.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
-export { reportKeyOf } from './volumes.js'
+export { homesFor, reportKeyOf } from './volumes.js'

@@ -1,14 +1,21 @@
-/** Places the tasks that have named volumes: each goes to the node that has its data. Pure. */
+/** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 import type { Task } from '../model/task.js'
-import { boundVolumesOf } from '../model/volume.js'
+import { dataOf, keyOf } from '../model/volume.js'
 import type { View } from '../store/view.js'
 import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/volume-queries.js'
 import { type Group, groupKeyOf } from './groups.js'
+import { neighbourOf, tiedVolumes } from './neighbours.js'
 import type { PlacementStep } from './scheduler.js'
 
 /** The key of the report that explains a pending task. Slots with different volumes wait for different reasons. */
 export function reportKeyOf(view: View, task: Task): string {
-  return keyWith(groupKeyOf(task), homesOfTask(view, task))
+  return keyWith(groupKeyOf(task), homesFor(view, task))
+}
+
+/** The homes that decide where a task runs: those of its own bindings, or else a neighbour's. */
+export function homesFor(view: View, task: Task): readonly VolumeHome[] {
+  const own = homesOfTask(view, task)
+  return own.length > 0 ? own : [neighbourOf(view, task) ?? []].flat()
 }
 
 function keyWith(groupKey: string, homes: readonly VolumeHome[]): string {
@@ -19,7 +26,7 @@ function keyWith(groupKey: string, homes: readonly VolumeHome[]): string {
 export class VolumePlacer {
   readonly #view: View
   readonly #place: (group: Group) => PlacementStep
-  /** The volumes that this pass has bound. The view shows them only after the assignments are applied. */
+  /** The volumes that this pass has bound, by name and by `keyOf`. The view shows them only after the assignments are applied. */
   readonly #claimed = new Map<string, VolumeHome>()
 
   constructor(view: View, place: (group: Group) => PlacementStep) {
@@ -28,16 +35,18 @@ export class VolumePlacer {
   }
 
   *place(group: Group): Generator<PlacementStep, void> {
-    const ofFirstSlot = boundVolumesOf(group.spec, group.service, 1)
-    if (ofFirstSlot.length === 0) return yield this.#place(group)
+    if (dataOf(group.spec, group.service, 1).length === 0) return yield this.#place(group)
     const unbound = yield* this.#placeBound(group)
     if (unbound.length === 0) return
-    const isShared = boundVolumesOf(group.spec, group.service, 2).some(
-      (name) => ofFirstSlot.includes(name) && this.#mayBind(name),
+    const ofFirstSlot = tiedVolumes(this.#view, { ...group, slot: 1 })
+    const isShared = [...tiedVolumes(this.#view, { ...group, slot: 2 })].some(
+      (name) => ofFirstSlot.has(name) && this.#mayBind(name),
     )
     // If the slots share a volume, the first task chooses the node for all.
     yield this.#placeAndClaim({ ...group, tasks: isShared ? unbound.slice(0, 1) : unbound })
-    if (isShared) yield* this.#placeBound({ ...group, tasks: unbound.slice(1) })
+    const free = isShared ? yield* this.#placeBound({ ...group, tasks: unbound.slice(1) }) : []
+    // A volume may be tied to only some of the slots.
+    if (free.length > 0 && this.#homesOf(unbound[0] as number).length > 0) yield this.#placeAndClaim({ ...group, tasks: free })
   }
 
   /** Places the tasks that have a bound volume, and returns the others. */
@@ -62,7 +71,7 @@ export class VolumePlacer {
       for (const [index, node] of op.nodes.entries()) {
         const nodeName = this.#view.node(node)?.name ?? node
         for (const volume of this.#volumesOf(op.tasks[index] as number))
-          if (this.#mayBind(volume)) this.#claimed.set(volume, { volume, node, nodeName })
+          if (this.#mayBind(volume)) for (const key of [volume, keyOf(volume)]) this.#claimed.set(key, { volume, node, nodeName })
       }
     }
     return step
@@ -73,7 +82,9 @@ export class VolumePlacer {
   }
 
   #homesOf(handle: number): readonly VolumeHome[] {
-    return this.#volumesOf(handle).flatMap((volume) => homeOf(this.#view, volume) ?? this.#claimed.get(volume) ?? [])
+    const own = this.#volumesOf(handle).flatMap((volume) => homeOf(this.#view, volume) ?? this.#claimed.get(volume) ?? [])
+    const task = this.#view.task(handle)
+    return own.length > 0 || task === undefined ? own : [neighbourOf(this.#view, task, this.#claimed) ?? []].flat()
   }
 
   #volumesOf(handle: number): readonly string[] {

@@ -103,6 +103,9 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.volumes.list': operators,
   'control.volumes.get': operators,
   'control.volumes.remove': operators,
+  'control.volumes.bind': operators,
+  'control.volumes.reserve': operators,
+  'control.volumes.admit': { ...managers, worker: 'own' },
   // No client reads a password back. The leader also checks that the node has a task that needs the image.
   'control.images.credentials': { ...managers, worker: 'own' },
   'control.images.progress': { ...managers, worker: 'own' },

@@ -6,6 +6,7 @@ import { changesHealth } from '../model/health.js'
 import { levelOf } from '../model/level.js'
 import { replicasMax } from '../model/resolve-service.js'
 import { canAdvance, isTerminal, rank, type Task, waitingMessage } from '../model/task.js'
+import { dataWords } from '../model/volume.js'
 import { forgetSlotsIfUnused, forgetSpecIfUnused } from './apply-service.js'
 import { claimVolumes, settleVolumes } from './apply-volume.js'
 import type { Draft } from './draft.js'
@@ -69,7 +70,7 @@ export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>
     if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
     const [home] = homesOfTask(draft.tables, task)
     if (!claimVolumes(draft, task, node)) continue
-    const message = `placed on ${node.name}${home === undefined ? '' : `, which has the volume ${home.volume}`}`
+    const message = `placed on ${node.name}${home === undefined ? '' : `, which has the ${dataWords(home.volume)}`}`
     observed(draft, task, { state: 'assigned', message }, node.id)
   }
 }

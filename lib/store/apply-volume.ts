@@ -1,9 +1,11 @@
-/** Binds volumes to nodes. A binding is written by the command that assigns the task, so two nodes never get one volume. Pure. */
+/** Binds volumes and paths to nodes. The command that assigns a task writes the binding, so two nodes never get one volume. Pure. */
+import { SkeinError } from '../base/errors.js'
 import type { Op } from '../model/command.js'
 import type { Node } from '../model/node.js'
 import { isTerminal, neverStartedMessage, type Task, wasDisplaced } from '../model/task.js'
+import { isPath, type VolumeBinding } from '../model/volume.js'
 import type { Draft } from './draft.js'
-import { boundVolumesOfTask, homeOf } from './volume-queries.js'
+import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './volume-queries.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -15,26 +17,55 @@ export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: N
   for (const name of names) {
     const was = tables.volume(name)
     if (was !== undefined && was.node === undefined) continue
-    draft.write({ kind: 'volume', key: name, record: { name, node: id, nodeName, hasData: was?.hasData ?? false } })
+    // A machine that has joined again may still run the containers of its former node.
+    const isRejoined = was?.hasData === true && was.node !== id && hasMarks(tables)
+    write(draft, { hasData: false, ...(isRejoined && { awaits: 'writers' }), ...was, name, node: id, nodeName })
   }
   return true
 }
-
-/** States in which a task may have written data. A report can skip `starting` and `running`. */
-const mayHaveRun = new Set<Task['observed']>(['starting', 'running', 'complete', 'shutdown', 'failed', 'orphaned'])
 
 /** Called after a task's state changed. An empty volume must not tie a service to a node that cannot run it. */
 export function settleVolumes(draft: Draft, task: Task): void {
   const { tables } = draft
   const neverRan = task.observed === 'rejected' ? !wasDisplaced(task) : task.message === neverStartedMessage
-  for (const name of boundVolumesOfTask(tables, task)) {
+  for (const { name, isWritten } of boundDataOfTask(tables, task)) {
     const binding = tables.volume(name)
-    if (binding === undefined || binding.hasData || task.node === undefined || binding.node !== task.node) continue
-    if (!neverRan && (mayHaveRun.has(task.observed) || wasDisplaced(task))) {
-      draft.write({ kind: 'volume', key: name, record: { ...binding, hasData: true } })
-    } else if (neverRan) {
+    if (binding === undefined || task.node === undefined || binding.node !== task.node) continue
+    if (neverRan && !binding.hasData) {
       const usesIt = (other: Task): boolean => !isTerminal(other.observed) && boundVolumesOfTask(tables, other).includes(name)
       if (![...tables.tasksOfNode(task.node)].some(usesIt)) draft.write({ kind: 'volume', key: name, record: undefined })
+    } else if (!neverRan && (hasMarks(tables) ? hasCreated(task, name) : mayHaveRun(task))) {
+      const awaits = binding.awaits === 'writers' && !isWritten ? binding.awaits : undefined
+      if (!binding.hasData || binding.awaits !== awaits) write(draft, { ...binding, hasData: true, awaits })
+    }
+  }
+}
+
+/** The rule below level 5. A report can skip `starting` and `running`. */
+function mayHaveRun(task: Task): boolean {
+  return wasDisplaced(task) || ['starting', 'running', 'complete', 'shutdown', 'failed'].includes(task.observed)
+}
+
+/**
+ * True if the data certainly exists, because later tasks wait if it is missing. An engine creates a volume with the container,
+ * and a path only at the container's start.
+ */
+function hasCreated({ observed, exitCode }: Task, name: string): boolean {
+  if (observed === 'running' || observed === 'complete' || (observed === 'failed' && exitCode !== undefined)) return true
+  return !isPath(name) && (observed === 'starting' || observed === 'failed' || exitCode !== undefined)
+}
+
+/** Binds each slot's paths to the node where the slot last ran, so that reaching level 5 moves no task. */
+export function bindPathsInUse(draft: Draft): void {
+  const { tables } = draft
+  for (const { id, spec, previous } of [...tables.services()]) {
+    if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
+    for (const slot of new Set(Array.from(tables.tasksOfService(id), (task) => task.slot))) {
+      const task = lastRunOf(tables, id, slot) ?? [...tables.tasksOfSlot(id, slot)].findLast((each) => !isTerminal(each.observed))
+      const node = tables.node(task?.node ?? '')
+      if (task === undefined || node === undefined) continue
+      for (const name of boundVolumesOfTask(tables, task).filter(isPath))
+        write(draft, { name, node: node.id, nodeName: node.name, hasData: hasCreated(task, name) })
     }
   }
 }
@@ -42,9 +73,31 @@ export function settleVolumes(draft: Draft, task: Task): void {
 export function adoptVolume(draft: Draft, { name, node }: OpOf<'volume.adopt'>): void {
   if (draft.tables.volume(name) !== undefined) return
   const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
-  if (nodeName !== undefined) draft.write({ kind: 'volume', key: name, record: { name, node, nodeName, hasData: true } })
+  const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
+  if (nodeName !== undefined) write(draft, { name, node, nodeName, hasData: true, awaits })
+}
+
+export function bindVolume(draft: Draft, op: OpOf<'volume.bind'>): void {
+  const nodeName = draft.tables.node(op.node)?.name
+  if (nodeName === undefined)
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${op.node}: was removed; choose another`, { kind: 'node', ref: op.node })
+  write(draft, { ...op, nodeName })
+}
+
+export function markVolume(draft: Draft, { name, node, mark }: OpOf<'volume.mark'>): void {
+  const was = draft.tables.volume(name)
+  if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
+  write(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
 }
 
 export function forgetVolume(draft: Draft, { name }: OpOf<'volume.forget'>): void {
   draft.write({ kind: 'volume', key: name, record: undefined })
+}
+
+type Given = Omit<VolumeBinding, 'mark' | 'awaits'> & { readonly [Key in 'mark' | 'awaits']?: VolumeBinding[Key] | undefined }
+
+/** Gives the record the keys of a decoded row, in their order. */
+function write(draft: Draft, { name, node, nodeName, hasData, awaits, mark }: Given): void {
+  const record = { name, node, nodeName, hasData, ...(awaits && { awaits }), ...(mark !== undefined && { mark }) }
+  draft.write({ kind: 'volume', key: name, record })
 }

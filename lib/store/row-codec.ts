@@ -291,7 +291,7 @@ const forms: { readonly [Kind in Row['kind']]: Form<NonNullable<Extract<Row, { k
   event: eventForm,
   request: requestForm,
   registry: fields<RegistryLogin>({ id: text, username: text, sealed: plain(bytes), updatedAtMs: plain(number) }),
-  volume: fields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),
+  volume: openFields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),
   secret: secretForm,
   config: configForm,
   network: networkForm,

@@ -1,10 +1,10 @@
 /** `skein stack deploy` and `skein deploy`: compare a stack with its files, and carry out the difference. */
-import type { ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { confirm } from './stack-confirm.js'
+import { reserveData, sayImageVolumes } from './stack-data.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
 import { withImagesBuilt } from './stack-images.js'
 import { sayUnreachableNames } from './stack-names.js'
@@ -43,7 +43,6 @@ type Done = Record<keyof typeof steps, string[]>
 export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
   const given = await readStackFiles(session, name, flags)
   let prepared = await prepareDeploy(session, given, flags)
-  await sayLocalPaths(session, given.services)
   refuseChangedStack(prepared, flags.ifVersion)
   if (flags.isConfirming && !(await confirm(session, prepared, flags))) {
     session.output.say('nothing was changed')
@@ -53,6 +52,7 @@ export async function deploy(session: Session, name: string | undefined, flags: 
   // Builds can take minutes, so the cluster is read again afterwards.
   if (builds.length > 0) prepared = await prepareDeploy(session, await withImagesBuilt(session, { ...given, builds }), flags)
   refuseChangedStack(prepared, flags.ifVersion)
+  await reserveData(session, prepared.stack.services)
   const done = Object.fromEntries(Object.keys(steps).map((step) => [step, [] as string[]])) as Done
   const { name: stack, notHonoured, warnings } = prepared.stack
   const outcomes = new ServiceOutcomes(session)
@@ -61,18 +61,6 @@ export async function deploy(session: Session, name: string | undefined, flags: 
   const converged = outcomes.services.every((service) => outcomes.outcomeOf(service.name) !== undefined)
   session.output.value({ ...facts(), converged, services: outcomes.entries() }, [...doneLines(done), ...lines], stack)
   return exitCodes.done
-}
-
-/** A file for one machine mounts `./data`. On another node, its task would silently get an empty directory. */
-async function sayLocalPaths(session: Session, specs: readonly ServiceSpec[]): Promise<void> {
-  const lines = specs.flatMap(({ name, task: { mounts = [] }, placement }) => {
-    const paths = mounts.flatMap((mount) => (mount.type === 'bind' && mount.createSource ? [mount.source] : []))
-    if (paths.length === 0 || placement?.constraints?.length) return []
-    return `${name} mounts ${paths.join(', ')} of whichever node runs it; use a named volume, a config or a placement constraint`
-  })
-  if (lines.length === 0) return
-  const { items } = await (await session.cluster()).nodes.list(session.call)
-  if (items.length > 1) session.output.say(lines)
 }
 
 /** Resolves with the lines that follow the list of changes. */
@@ -90,6 +78,7 @@ async function carryOut(
   } finally {
     // This note may explain a failure, and must not replace its error.
     await sayUnreachableNames(session, outcomes.services).catch(() => undefined)
+    await sayImageVolumes(session, outcomes.services).catch(() => undefined)
   }
   const { services } = outcomes
   for (const kind of kinds) done[`${kind}sRemoved`].push(...(await removeOutdated(session, kind, prepared[`${kind}s`], services)))

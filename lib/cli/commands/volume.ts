@@ -11,6 +11,9 @@ export function addVolumeCommands(program: Command, act: Act): void {
   const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
   add('ls', 'list the volumes').action(act(list))
   add('inspect <volume>', 'everything about one volume, as JSON').action(act(inspect))
+  add('bind <volume> <node>', 'choose the node whose copy of a volume has the data')
+    .option('--empty', 'accept a fresh start if the node lacks the data')
+    .action(act(bind))
   add('rm <volume...>', 'delete volumes that no service uses, with their data')
     .option('-f, --force', 'forget a volume whose node is down or gone; its services start again with an empty one')
     .action(act(remove))
@@ -30,6 +33,17 @@ async function list(session: Session): Promise<ExitCode> {
 
 async function inspect(session: Session, name: string): Promise<ExitCode> {
   session.output.whole(await (await session.cluster()).volumes.get(name, session.call))
+  return exitCodes.done
+}
+
+async function bind(
+  session: Session,
+  name: string,
+  node: string,
+  { empty = false }: { readonly empty?: boolean },
+): Promise<ExitCode> {
+  const volume = await (await session.cluster()).volumes.bind(name, node, { ...session.call, empty })
+  session.output.value(volume, `volume ${volume.name} is bound to ${volume.nodeName}`, volume.name)
   return exitCodes.done
 }
 

@@ -4,7 +4,7 @@ import type { Route } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
 import { integer, pairOf } from '../flags.js'
-import { mountIn, mountText, portName, portsIn, portText, routeIn, routeName, routeText } from './long-flags.js'
+import { mountIn, mountText, portName, portsIn, portText, routeIn, routeName, routeText, securityOptionIn } from './long-flags.js'
 import {
   asCommand,
   asCount,
@@ -71,7 +71,7 @@ export const containerSettings: readonly Setting[] = [
   toggle('privileged', `${at}.privileged`, 'only on nodes whose operator allows it'),
   list('cap-add <capability>', `${at}.capAdd`, 'add a capability', { ...asCapability, opposite: 'cap-drop' }),
   list('cap-drop <capability>', `${at}.capDrop`, 'drop a capability', { ...asCapability, opposite: 'cap-add' }),
-  list('security-opt <option>', `${at}.securityOptions`, 'as no-new-privileges'),
+  list('security-opt <option>', `${at}.securityOptions`, 'as no-new-privileges, or seccomp=FILE', { parse: securityOptionIn }),
   map('sysctl <key=value>', `${at}.sysctls`, 'kernel parameter'),
   map('ulimit <name=soft[:hard]>', `${at}.ulimits`, 'as nofile=1024:4096', { parse: ulimitIn, show: ulimitText }),
   list('host <name:address>', `${at}.hosts`, 'entry of /etc/hosts', {

@@ -1,6 +1,9 @@
 /** Parses `--publish`, `--route` and `--mount`, in Docker's short forms and as lists of `key=value`. */
+import { existsSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
 import { hostPath, parseVolume, propagations } from '../../compose/mount-text.js'
+import { seccompFileOf, seccompOptionOf } from '../../compose/seccomp.js'
 import { type Route, shortRoute } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
@@ -50,6 +53,7 @@ const mountKeys: Keys = {
   dst: field('target'),
   readonly: field('readOnly', isOn),
   ro: field('readOnly', isOn),
+  shared: field('shared', isOn),
   'bind-propagation': field('propagation'),
   'volume-nocopy': field('noCopy', isOn),
   'volume-driver': field('driver'),
@@ -101,6 +105,16 @@ export function mountIn(text: string, { cwd, env }: Surroundings): Mount {
   throw new InvalidArgumentError(
     `Expected type=volume,source=NAME,target=PATH, or [SOURCE:]TARGET[:OPTIONS] with options from ${options}.`,
   )
+}
+
+/** The engine takes a seccomp profile as text, so its file is read here. */
+export function securityOptionIn(text: string, { cwd }: Surroundings): string {
+  const file = seccompFileOf(text)
+  if (file === undefined) return text
+  const path = resolve(cwd, file)
+  const option = existsSync(path) ? seccompOptionOf(readFileSync(path, 'utf8')) : undefined
+  if (option === undefined) throw new InvalidArgumentError(`Expected a seccomp profile in JSON at ${path}.`)
+  return option
 }
 
 /** Omits the driver's options, because they may hold a password. */

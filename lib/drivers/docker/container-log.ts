@@ -25,6 +25,7 @@ export class ContainerLog {
   readonly #readable = deferred()
   #book: LogBook | undefined
   #isClosed = false
+  #isRemoved = false
 
   constructor(engine: Engine, container: string, task: Assigned, shelf: LogShelf) {
     this.#engine = engine
@@ -60,6 +61,7 @@ export class ContainerLog {
 
   /** Copies the lines of the ended container to the shelf. */
   async copy(): Promise<void> {
+    if (this.#isRemoved) return
     const book = await this.#shelf.open(this.#task.id)
     try {
       const signal = AbortSignal.timeout(copyWithinMs)
@@ -89,6 +91,7 @@ export class ContainerLog {
   }
 
   async remove(): Promise<void> {
+    this.#isRemoved = true
     await this.#book?.remove()
     await this.#shelf.remove(this.#task.id)
   }

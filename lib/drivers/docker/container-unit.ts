@@ -13,6 +13,7 @@ import type { LogShelf } from '../log-shelf.js'
 import { ContainerLog } from './container-log.js'
 import { type Engine, ignoring } from './engine.js'
 import { execIn } from './exec.js'
+import { endedWithHost } from './host-end.js'
 import { type EngineStats, statsOf } from './stats.js'
 
 export interface ContainerParts {
@@ -29,8 +30,12 @@ export interface ContainerParts {
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
   entered(phase: ContainerPhase): void
+  /** Resolves when no other container is in the way of the start. */
+  awaitPredecessors(signal: AbortSignal): Promise<void>
   /** Removes the container with its files and unused networks. Never rejects. */
   release(): Promise<void>
+  /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
+  abandon(log: ContainerLog): Promise<void>
 }
 
 type Inspected = Dockerode.ContainerInspectInfo
@@ -48,7 +53,8 @@ export class ContainerUnit implements Unit {
   readonly #ended = deferred<UnitEnd>()
   #inspected: Inspected | undefined
   #starting: Promise<void> | undefined
-  #isStopping = false
+  readonly #stopping = new AbortController()
+  #isEngineAway = false
   #isSignalled = false
   #hasExited = false
   #forcedAfterMs: number | undefined
@@ -98,7 +104,7 @@ export class ContainerUnit implements Unit {
   }
 
   async stop(graceMs: number): Promise<void> {
-    this.#isStopping = true
+    this.#stopping.abort()
     if (this.#starting === undefined) await this.#finish({ code: killedCode, why: 'stopped before it started' })
     await this.#starting?.catch(() => {}) // a failed start has ended the unit
     if (!this.#isSignalled) await this.#kill((this.#inspected?.Config as { StopSignal?: string })?.StopSignal || 'SIGTERM')
@@ -131,10 +137,13 @@ export class ContainerUnit implements Unit {
 
   async #start(signal: AbortSignal): Promise<void> {
     const { engine, inTurn, failed } = this.#parts
+    const unwanted = AbortSignal.any([signal, this.#stopping.signal])
     try {
+      await this.#parts.awaitPredecessors(unwanted).catch((error: unknown) => {
+        if (!unwanted.aborted) throw error
+      })
       await inTurn(async () => {
-        if (signal.aborted || this.#isStopping)
-          throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
+        if (unwanted.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'stopped before it started', { what: 'start' })
         this.#parts.entered('starting')
         // The request gets no signal, because the engine would start the container anyway.
         await engine.call('POST', `${this.#path}/start`)
@@ -143,7 +152,8 @@ export class ContainerUnit implements Unit {
     } catch (cause) {
       const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
       if (!isAborted) failed()
-      const why = startFailure(messageOf(cause))
+      this.#isEngineAway = !isAborted && (await engine.isGone(cause))
+      const why = this.#isEngineAway ? engineLostMessage : startFailure(messageOf(cause))
       await this.#finish({ code: isAborted ? killedCode : 126, why })
       throw isAborted ? cause : new Error(why, { cause })
     }
@@ -157,7 +167,6 @@ export class ContainerUnit implements Unit {
   /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
   async #watch(): Promise<UnitEnd | undefined> {
     const { engine, task, failed } = this.#parts
-    const lost = { code: killedCode, why: engineLostMessage }
     let lostAtMs: number | undefined
     while (!engine.isClosed) {
       try {
@@ -168,14 +177,18 @@ export class ContainerUnit implements Unit {
           lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
         const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
-        if (!found.State.Running) return lostAtMs === undefined ? this.#endOf(found) : lost
+        if (!found.State.Running) {
+          const isLost = lostAtMs !== undefined || (!this.#isSignalled && (await endedWithHost(engine, found.State)))
+          return isLost ? { code: found.State.ExitCode, why: engineLostMessage } : this.#endOf(found)
+        }
         lostAtMs = undefined
       } catch {
         if (engine.isClosed) break
         if (lostAtMs === undefined) failed()
         lostAtMs ??= performance.now()
         // The container may still run. A self-fencing task must not be replaced on a guess.
-        if (performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined) return lost
+        this.#isEngineAway = performance.now() - lostAtMs >= containerWaitMs && task.spec.selfFenceAfterMs === undefined
+        if (this.#isEngineAway) return { code: killedCode, why: engineLostMessage }
       }
       await sleep(reconnectMs)
     }
@@ -189,7 +202,7 @@ export class ContainerUnit implements Unit {
     const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
     if (code !== 0 && OOMKilled) return { code, why: `ran out of memory and was killed${limit}` }
     // The kernel's notice can reach the engine after the exit.
-    return code === killedCode && limit !== '' && !this.#isStopping
+    return code === killedCode && limit !== '' && !this.#stopping.signal.aborted
       ? { code, why: `was killed, possibly for lack of memory${limit}` }
       : { code }
   }
@@ -201,8 +214,12 @@ export class ContainerUnit implements Unit {
     this.#parts.entered('ended')
     const { task, logger, release } = this.#parts
     // A lost engine may take minutes to answer, and the replacement must not wait for that.
-    if (end.why === engineLostMessage) this.#ended.resolve(end)
-    else if (this.#inspected !== undefined)
+    if (this.#isEngineAway) {
+      this.#log.close()
+      this.#ended.resolve(end)
+      return await this.#parts.abandon(this.#log)
+    }
+    if (this.#inspected !== undefined)
       await this.#log
         .copy()
         .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not keep a container's log"))

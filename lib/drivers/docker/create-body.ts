@@ -22,6 +22,7 @@ export interface Surroundings {
   readonly image: string
   readonly mounts: readonly Dockerode.MountSettings[]
   readonly binds?: readonly string[]
+  readonly tmpfs?: Readonly<Record<string, string>>
   /** API 1.41 takes one network at creation. The others are connected before the start. */
   readonly network: Attachment | undefined
   /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
@@ -29,7 +30,13 @@ export interface Surroundings {
   /** Replaces the task's own DNS servers. */
   readonly dnsServers?: readonly string[] | undefined
   readonly cpus: number
-  readonly log: { readonly driver: string; readonly bytesMax: number; readonly filesMax: number }
+  /** With `isLeftToEngine`, the engine's own bounds apply. */
+  readonly log: {
+    readonly driver: string
+    readonly bytesMax: number
+    readonly filesMax: number
+    readonly isLeftToEngine?: boolean
+  }
 }
 
 /** The kernel's smallest quota is 1 ms in each period of 100 ms. */
@@ -95,13 +102,14 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     PortBindings: portBindings(spec, around),
     Mounts: around.mounts,
     Binds: around.binds,
+    Tmpfs: around.tmpfs,
     Init: container.init,
     ReadonlyRootfs: container.readOnly,
     Privileged: container.privileged,
     GroupAdd: container.groups,
     CapAdd: container.capAdd,
     CapDrop: container.capDrop,
-    SecurityOpt: container.securityOptions,
+    ...securityOf(container.securityOptions),
     Sysctls: container.sysctls,
     Ulimits: Object.entries(container.ulimits ?? {}).map(([Name, { soft, hard }]) => ({ Name, Soft: soft, Hard: hard })),
     ExtraHosts: container.hosts,
@@ -110,6 +118,7 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     // A service's name must win over the machine's search domains. The engine's resolver sets the same option.
     DnsOptions: around.network?.bridge?.isShared ? ['ndots:0'] : container.dns?.options,
     Devices: container.devices?.map(deviceOf),
+    DeviceRequests: container.cdiDevices && [{ Driver: 'cdi', DeviceIDs: container.cdiDevices }],
     ShmSize: container.shmBytes,
     OomScoreAdj: container.oomScoreAdj,
     // The engine refuses a limit above its processor count, although such a limit holds trivially.
@@ -133,6 +142,12 @@ function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPor
   return bindings
 }
 
+/** The engine does not know the option `systempaths`. It takes empty lists of protected paths instead. */
+function securityOf(options: readonly string[] | undefined) {
+  const SecurityOpt = options?.filter((option) => !/^systempaths[=:]unconfined$/.test(option))
+  return { SecurityOpt, ...(SecurityOpt?.length !== options?.length && { MaskedPaths: [], ReadonlyPaths: [] }) }
+}
+
 function deviceOf(device: string): Dockerode.DeviceMapping {
   const [host = '', ...rest] = device.split(':')
   return {
@@ -143,8 +158,8 @@ function deviceOf(device: string): Dockerode.DeviceMapping {
 }
 
 /** Bounds `json-file`, which by default grows until the disk is full. */
-function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax }: Surroundings['log']) {
-  const bounds = driver === 'json-file' && { 'max-size': String(bytesMax), 'max-file': String(filesMax) }
+function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: Surroundings['log']) {
+  const bounds = driver === 'json-file' && !isLeftToEngine && { 'max-size': String(bytesMax), 'max-file': String(filesMax) }
   return { Type: driver, Config: { ...bounds, ...options } }
 }
 

@@ -6,9 +6,11 @@ import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
 import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
+import { engineLostMessage } from '../../model/task.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogShelf } from '../log-shelf.js'
 import { ContainerGuard } from './container-guard.js'
+import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
 import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf, type Surroundings } from './create-body.js'
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
@@ -16,10 +18,12 @@ import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { DockerStore } from './image-store.js'
 import { label, ofNode } from './labels.js'
+import { LogBounds } from './log-bounds.js'
 import { Names, type Naming } from './names.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
+import { TaskData } from './task-data.js'
 
 /**
  * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads on first
@@ -83,6 +87,11 @@ class DockerDriver {
   readonly #guard: ContainerGuard
   readonly #dir: string | undefined
   readonly #shelf: LogShelf
+  readonly #data: TaskData
+  readonly #logBounds: LogBounds
+  /** By task, the logs that are still in the engine because it was away when their tasks ended. */
+  readonly #uncopied = new Map<string, ContainerLog>()
+  readonly #unadopted = new Map<string, KeptLog>()
   readonly #inTurn = limited(requestsAtOnceMax)
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
@@ -101,6 +110,14 @@ class DockerDriver {
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket)
+    this.#logBounds = new LogBounds(this.#engine)
+    this.#data = new TaskData({
+      engine: this.#engine,
+      node: host.node,
+      logger: host.logger,
+      host: () => store.host,
+      isWanted: (task) => this.#tasks.has(task),
+    })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#shelf = new LogShelf({ dir: this.#dir, bytesMax: settings.logBytesMax, filesMax: settings.logFilesMax, endedBytesMax })
@@ -141,6 +158,7 @@ class DockerDriver {
         const found = await this.#ownContainer(task)
         if (found === undefined || found.State.Status === 'created') continue
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
+        await this.#data.adopt(task, found)
         this.#tasks.add(task.id)
         await this.#rejoin(task, found)
         units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
@@ -148,13 +166,20 @@ class DockerDriver {
     } catch (error) {
       this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
     }
+    for (const task of tasks.filter(({ id }) => !units.has(id))) {
+      const log = new ContainerLog(this.#engine, containerName(task), task, this.#shelf)
+      log.close()
+      this.#uncopied.set(task.id, log)
+      this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
+    }
     void this.#tracked(this.#sweep())
     return units
   }
 
   async kept(): Promise<ReadonlyMap<string, KeptLog>> {
     if (this.#dir !== undefined) await mkdir(this.#dir, { recursive: true, mode: 0o700 })
-    return await this.#shelf.kept()
+    // A log that an earlier peer has copied already takes precedence.
+    return new Map([...this.#unadopted, ...(await this.#shelf.kept())])
   }
 
   /** Containers that were not stopped keep running, unless the guard removes them. */
@@ -162,6 +187,7 @@ class DockerDriver {
     const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
     await Promise.allSettled(this.#pending)
     if (this.#hasLeftovers) await this.#sweep()
+    if (this.#host.dir === undefined) await this.#data.removeAll().catch((error: unknown) => this.#sweepLater(error))
     clearTimeout(timer)
     this.#engine.close()
     this.#watch.stop()
@@ -179,7 +205,7 @@ class DockerDriver {
       await this.#engine.requireClient()
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
-      const { Mounts, Binds } = this.#store.mountsOf(task)
+      const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)
       const { networks, dnsServers } = await this.#join(task, info, this.#names.obstacle === undefined)
       const files = await this.#files.write(task)
       const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
@@ -188,13 +214,14 @@ class DockerDriver {
         image,
         mounts: [...Mounts, ...files.mounts],
         binds: Binds,
+        tmpfs: Tmpfs,
         network: networks[0],
         dnsServers,
         forwardsPorts: hidesBridges(info),
         cpus: info.NCPU,
         log,
       }
-      id = await this.#inTurn(() => this.#create(task, around, signal))
+      id = await this.#inTurn(() => this.#createBounded(task, around, signal))
       if (dir === undefined || task.spec.selfFenceAfterMs !== undefined) {
         const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
         this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
@@ -208,7 +235,9 @@ class DockerDriver {
     } catch (cause) {
       await this.#release(task, id)
       if (!signal.aborted) this.#failed()
-      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', messageOf(cause), { task: task.id }, { cause })
+      const isGone = !signal.aborted && (await this.#engine.isGone(cause))
+      const why = isGone ? `${engineLostMessage}: ${messageOf(cause)}` : messageOf(cause)
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id }, { cause })
     } finally {
       for (const data of task.secrets.values()) data.fill(0)
     }
@@ -242,6 +271,17 @@ class DockerDriver {
     return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
   }
 
+  async #createBounded(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
+    const { driver = around.log.driver, options } = task.spec.container?.logging ?? {}
+    if (driver !== 'json-file' || around.log.driver !== driver) return await this.#create(task, around, signal)
+    // With a size of its own, a task would show that size and not the engine's.
+    if (options?.['max-size'] !== undefined) return await this.#create(task, around, signal)
+    return await this.#logBounds.create(
+      (bounds) => this.#create(task, { ...around, log: { ...around.log, isLeftToEngine: bounds === 'engine' } }, signal),
+      (id) => this.#remove(id, task.id),
+    )
+  }
+
   async #create(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted()
     const name = containerName(task)
@@ -259,7 +299,7 @@ class DockerDriver {
           `the name ${name} is taken by a container that this node did not create; rename or remove that container`,
           { cause },
         )
-      await this.#remove(own.Id)
+      await this.#remove(own.Id, task.id)
       return await create()
     }
   }
@@ -284,23 +324,38 @@ class DockerDriver {
       inTurn: this.#inTurn,
       failed: () => this.#failed(),
       entered: (phase) => this.#names.entered(task.id, phase),
+      awaitPredecessors: (signal) => this.#data.awaitPredecessors(task, signal),
       release: () => this.#tracked(this.#release(task, id)),
+      abandon: async (log) => {
+        this.#uncopied.set(task.id, log)
+        await this.#tracked(this.#release(task, undefined))
+        this.#failed()
+      },
     })
   }
 
   async #release(task: Assigned, container: string | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     await this.#files.remove(task).catch(later)
-    if (container !== undefined) await this.#inTurn(() => this.#remove(container)).then(() => this.#guard.forget(task.id), later)
+    if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
+    else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
     this.#tasks.delete(task.id)
     await this.#names.leave(task.id)
     if (this.#networks.leave(task)) await this.#networks.prune().catch(later)
   }
 
-  /** Removes anonymous volumes too. */
-  async #remove(container: string): Promise<void> {
+  async #dispose(container: string, task: string): Promise<void> {
+    await this.#remove(container, task)
+    this.#guard.forget(task)
+    await this.#data.release(task)
+  }
+
+  /** Removes anonymous volumes too, except those that belong to the slot. */
+  async #remove(container: string, task: string): Promise<void> {
     try {
-      await this.#engine.call('DELETE', `/containers/${container}`, { query: { force: true, v: true } }).catch(ignoring(404))
+      await this.#engine
+        .call('DELETE', `/containers/${container}`, { query: { force: true, v: !this.#data.hasAnonymous(task) } })
+        .catch(ignoring(404))
     } catch (error) {
       if (!messageOf(error).includes('already in progress')) throw error
       await this.#engine.call('POST', `/containers/${container}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
@@ -311,6 +366,7 @@ class DockerDriver {
   #failed(): void {
     this.#hasLeftovers = true
     this.#networks.forget()
+    this.#logBounds.forget()
     this.#defaultBridge.forget()
     void this.#watch.check()
   }
@@ -319,6 +375,7 @@ class DockerDriver {
     const { trouble } = this.#watch.status
     if (hasChanged && trouble !== undefined) this.#host.logger.warn({}, `this node takes no containers: ${trouble}`)
     if (hasChanged) this.#defaultBridge.forget()
+    if (hasChanged) this.#logBounds.forget()
     if (hasChanged) this.#host.statusChanged()
     if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
   }
@@ -342,9 +399,15 @@ class DockerDriver {
   }
 
   /** A leftover that still runs gets its stop signal and grace period, which the engine has stored. */
-  async #retire({ Id, State }: Dockerode.ContainerInfo): Promise<void> {
+  async #retire({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
     if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoring(404))
-    await this.#remove(Id)
+    const task = Labels[label.task] ?? ''
+    const log = this.#uncopied.get(task)
+    this.#uncopied.delete(task)
+    await log
+      ?.copy()
+      .catch((error: unknown) => this.#host.logger.warn({ task, why: messageOf(error) }, "could not keep a container's log"))
+    await this.#dispose(Id, task)
   }
 
   #sweepLater(error: unknown): void {

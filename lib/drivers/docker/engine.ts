@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { inspect } from 'node:util'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { closedSocketWords } from '../../model/driver-status.js'
 
 export { findEngineSocket } from './socket.js'
@@ -172,7 +172,12 @@ export class Engine {
 
   /** Turns a request without a body into a connection of another protocol. The caller destroys it. */
   upgrade(path: string, protocol: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<Duplex> {
-    const options = { method: 'POST', socketPath: this.socket, path, headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol } }
+    const options = {
+      method: 'POST',
+      socketPath: this.socket,
+      path,
+      headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol },
+    }
     return this.#within({ signal }, (overdue) => {
       return new Promise((resolve, reject) => {
         const request = httpRequest({ ...options, agent: this.#agent, signal: overdue }, (response) => {
@@ -186,6 +191,15 @@ export class Engine {
         })
       })
     })
+  }
+
+  /** Whether a request failed because the engine stops. An engine that shuts down fails the requests under way in many ways. */
+  async isGone(error: unknown): Promise<boolean> {
+    const isUnreachable = (cause: unknown): boolean => isSkeinError(cause, 'ERR_SKEIN_UNREACHABLE')
+    const query = { limit: 1 }
+    return (
+      isUnreachable(error) || (await this.read('/containers/json', { query, timeoutMs: 2_000 }).then(() => false, isUnreachable))
+    )
   }
 
   get isClosed(): boolean {

@@ -1,26 +1,49 @@
 /** Runs a command in a running container. */
+import { randomUUID } from 'node:crypto'
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import type { ExecOptions, TerminalSize } from '../driver.js'
+import { endProbe, probeVariable } from './end-probe.js'
 import type { Engine } from './engine.js'
 import { frames } from './output.js'
 
 /** The engine may record the exit code a moment after the output ends. */
 const exitPollMs = 50
 
-/** An abort closes the command's input and output. The engine has no request that kills the command. */
+/** An abort closes the command's input and output. Only a probe is killed too. */
 export async function execIn(
   engine: Engine,
   container: string,
   command: readonly string[],
   options: ExecOptions,
 ): Promise<number> {
-  const { signal, onOutput, input, terminal } = options
-  const screen = { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
-  const body = { ...screen, Cmd: command, AttachStdin: input !== undefined, AttachStdout: true, AttachStderr: true }
+  const { signal, input, terminal, isProbe } = options
+  const Env = isProbe ? [`${probeVariable}=${randomUUID()}`] : []
+  const body = {
+    ...screenOf(terminal),
+    Cmd: command,
+    Env,
+    AttachStdin: input !== undefined,
+    AttachStdout: true,
+    AttachStderr: true,
+  }
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
-  const socket = await engine.hijack(`/exec/${Id}/start`, { body: screen, signal })
+  try {
+    return await attend(engine, Id, options)
+  } catch (error) {
+    // If this fails, the container or its engine has ended, and the probe with it.
+    for (const setting of Env) await endProbe(engine, container, Id, setting).catch(() => undefined)
+    throw error
+  }
+}
+
+function screenOf(terminal: TerminalSize | undefined) {
+  return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
+}
+
+async function attend(engine: Engine, Id: string, { signal, onOutput, input, terminal }: ExecOptions): Promise<number> {
+  const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
   socket.on('error', () => {}) // the loops below see the error
   ignoreWriteErrors(socket)
   addAbortSignal(signal, socket)

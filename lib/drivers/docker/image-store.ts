@@ -14,7 +14,9 @@ import { variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
 import { failureOf, inspectImage, tagImage } from './image-requests.js'
-import { type EngineMounts, engineMounts, listVolumes, removeVolume } from './volume-mounts.js'
+import { inspectData } from './inspect-data.js'
+import { listSlotVolumes } from './slot-volumes.js'
+import { listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
   /** What to create the container from: a reference or an id. */
@@ -35,7 +37,13 @@ const untilCreatedMs = 5_000
 export class DockerStore implements EngineStore {
   readonly #engine: () => Engine
   /** The default serves a driver that is used without a peer. */
-  #host: EngineStoreHost = { cluster: 'none', credentials: async () => undefined, progress: () => undefined }
+  #host: EngineStoreHost = {
+    cluster: 'none',
+    node: 'none',
+    admit: async () => ({ type: 'go', existing: [], isGlobal: false }),
+    credentials: async () => undefined,
+    progress: () => undefined,
+  }
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
   readonly #cache: BuildCache
@@ -52,6 +60,8 @@ export class DockerStore implements EngineStore {
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     endBuild: ({ build }) => this.#builds.end(build),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
+    inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
+    listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),
     removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
@@ -67,8 +77,8 @@ export class DockerStore implements EngineStore {
     this.#host = host
   }
 
-  mountsOf({ spec }: Assigned): EngineMounts {
-    return engineMounts(spec.mounts ?? [], this.#host.cluster)
+  get host(): EngineStoreHost {
+    return this.#host
   }
 
   /** Pulls the task's image unless the engine has it. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */

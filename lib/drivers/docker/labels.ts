@@ -14,3 +14,14 @@ export const label = {
 export function ofNode(node: string): string {
   return JSON.stringify({ label: [`${label.node}=${node}`] })
 }
+
+export const volumeLabel = {
+  cluster: 'skein.cluster',
+  /** Tells a volume from a later one of the same name. */
+  id: 'skein.volume.id',
+  /** `SERVICE.SLOT`, on a volume that holds an image's own VOLUME. */
+  slot: 'skein.slot',
+  path: 'skein.slot.path',
+  /** The anonymous volume that has the data. Containers of release 0.4.0 have such volumes, and no label can be added to them. */
+  standsFor: 'skein.slot.volume',
+} as const

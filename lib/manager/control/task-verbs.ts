@@ -7,7 +7,7 @@ import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
-import { homesOfTask } from '../../store/volume-queries.js'
+import { homesNote } from '../volumes/homes-note.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
 export interface TaskVerbsWorld extends LiveFacts {
@@ -201,8 +201,7 @@ function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
-  const unmentioned = homesOfTask(view, record).filter(({ volume }) => !reason.includes(`volume ${volume}`))
-  const volumes = unmentioned.map(({ volume, nodeName }) => `; its volume ${volume} is on ${nodeName}`).join('')
+  const volumes = homesNote(view, record, reason)
   const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}`
   return { task, text, ...(placement && { placement }), history }
 }

@@ -1,11 +1,20 @@
 /** The verbs about volumes. They combine the replicated bindings with what the engines have. */
 import type { CallHead } from '../../api/control.js'
+import type { ImageVerbs } from '../../api/image-control.js'
 import type { Volume, VolumeCopy } from '../../api/image-types.js'
 import { SkeinError } from '../../base/errors.js'
+import { volumeNameForm } from '../../model/mount-schema.js'
+import { newServiceSpec } from '../../model/new-spec.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { isTerminal } from '../../model/task.js'
-import { volumesOf } from '../../model/volume.js'
+import { dataOf, dataWords, isPath, sourceOf, volumesOf } from '../../model/volume.js'
+import { resolveNode } from '../../store/index.js'
 import type { View } from '../../store/view.js'
-import { homeOf } from '../../store/volume-queries.js'
+import { hasMarks, homeOf } from '../../store/volume-queries.js'
+import { admitTask } from '../volumes/admit.js'
+import { adoptVolumes } from '../volumes/adopt.js'
+import { type BindOp, rebindOps } from '../volumes/rebind.js'
+import { reserveOps } from '../volumes/reserve.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'
 
@@ -17,25 +26,90 @@ type VolumeWorld = Pick<ControlWorld, 'store' | 'engines'>
 export function volumeVerbs(
   world: VolumeWorld,
   { submit, once }: Writer,
-): Handlers<'volumes.list' | 'volumes.get' | 'volumes.remove'> {
+): Handlers<Extract<keyof ImageVerbs, `volumes.${string}`>> {
+  const view = () => world.store.view()
   return {
-    'volumes.list': async () => ({ items: await listVolumes(world), version: world.store.view().version, stale: false }),
-    'volumes.get': ({ name }) => findVolume(world, name),
-    'volumes.remove': ({ name, force }, head) =>
+    'volumes.list': async () => ({ items: await listVolumes(world), version: view().version, stale: false }),
+    'volumes.get': ({ name }) => findVolume(world, fullName(view(), name)),
+    'volumes.remove': ({ name: given, force }, head) =>
       once(head, async () => {
-        const volume = await findVolume(world, name)
-        const isLost = volume.node !== undefined && (world.store.view().node(volume.node)?.state ?? 'down') === 'down'
-        if (!isLost) await deleteData(world, volume, head)
+        const volume = await findVolume(world, fullName(view(), given))
+        const { name } = volume
+        if (!(await isLost(world, volume))) await deleteData(world, volume, head)
         else if (!force) {
           const words = `volume ${name} is on ${volume.nodeName}, which is down or gone; bring the node back, or give up the data with --force`
           throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down' })
         }
         await submit([{ op: 'volume.forget', name }], head)
       }),
+    'volumes.bind': async ({ name: given, node, empty }, head) => {
+      const name = fullName(view(), given)
+      await once(head, async () => {
+        const bind = await bindingFor(world, name, node, { empty })
+        await submit(rebindOps(view(), bind), head)
+      })
+      return await findVolume(world, name)
+    },
+    'volumes.reserve': async ({ specs }, head) => {
+      const planned = specs.map((spec) => {
+        const was = view().serviceByName(spec.name)
+        return { service: was?.id ?? '', spec: resolveServiceSpec(newServiceSpec(spec, was?.spec)).resolved }
+      })
+      const adopted = await adoptVolumes(view(), world.engines, planned)
+      const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
+      if (ops.length > 0) await submit(ops, head)
+      return null
+    },
+    'volumes.admit': async (params, head) => {
+      const { admission, ops } = await admitTask(world, params)
+      if (ops.length > 0) await submit(ops, { ...head, who: '' })
+      return admission
+    },
   }
 }
 
-/** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. */
+/** A path alone stands for its binding, if it has only one. @throws {SkeinError} ERR_SKEIN_AMBIGUOUS */
+function fullName(view: View, given: string): string {
+  if (!isPath(given) || view.volume(given) !== undefined) return given
+  const names = [...view.volumes()].map(({ name }) => name).filter((name) => sourceOf(name) === given)
+  if (names.length <= 1) return names[0] ?? given
+  const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+}
+
+/** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
+async function isLost({ store, engines }: VolumeWorld, { node, copies }: Volume): Promise<boolean> {
+  if (node === undefined || copies.some((copy) => copy.node === node)) return false
+  const record = store.view().node(node)
+  if (record === undefined || record.state === 'down') return true
+  return (await engines.askAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
+async function bindingFor(
+  { store, engines }: VolumeWorld,
+  name: string,
+  ref: string,
+  { empty }: { readonly empty: boolean },
+): Promise<BindOp> {
+  const { id: node, name: nodeName } = resolveNode(store.view(), ref)
+  const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
+  if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
+  const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
+  const bind = { op: 'volume.bind', name, node, hasData: true } as const
+  if (finding === undefined || finding.state === 'missing') {
+    if (empty) return { ...bind, awaits: 'creation' }
+    const words = `${nodeName} lacks the ${dataWords(name)}; copy the data there first, or accept a fresh start with --empty`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is missing' })
+  }
+  if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
+  // Choosing a copy does not accept a second writer. Binding the same copy again does.
+  const { mark = finding.mark } = store.view().volume(name) ?? {}
+  const isConfirmed = homeOf(store.view(), name)?.node === node && mark === finding.mark
+  return { ...bind, mark: finding.mark, ...(!isConfirmed && { awaits: 'writers' }) }
+}
+
+/** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
 async function deleteData(
   { engines }: VolumeWorld,
   { name, node, services, copies }: Volume,
@@ -45,6 +119,7 @@ async function deleteData(
     const words = `volume ${name} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
   }
+  if (isPath(name)) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
   await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name }, deadlineMs)))
 }
@@ -52,7 +127,11 @@ async function deleteData(
 async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {
   const volume = (await listVolumes(world)).find((each) => each.name === name)
   if (volume !== undefined) return volume
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${name}: there is none; see the list of volumes`, {
+  throw noSuchVolume(name)
+}
+
+function noSuchVolume(name: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${name}: there is none; see the list of volumes`, {
     kind: 'volume',
     ref: name,
   })
@@ -85,7 +164,9 @@ function usersByVolume(view: View): ReadonlyMap<string, ReadonlySet<string>> {
   const add = (service: string, specVersion: number, slot: number): void => {
     const spec = view.spec(service, specVersion)
     if (spec === undefined) return
-    for (const name of volumesOf(spec, service, slot)) users.set(name, (users.get(name) ?? new Set<string>()).add(spec.name))
+    const paths = dataOf(spec, service, slot).flatMap(({ name, binds }) => (binds && isPath(name) ? [name] : []))
+    for (const name of [...volumesOf(spec, service, slot), ...paths])
+      users.set(name, (users.get(name) ?? new Set<string>()).add(spec.name))
   }
   for (const { id, specVersion, spec, previous } of view.services()) {
     if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue

@@ -49,9 +49,20 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
       mountpoint: words,
       labels: v.record(words, words),
       isOnNodeDisk: v.boolean(),
+      identity: v.exactOptional(words),
       isOurs: v.boolean(),
     }),
   ),
+  inspectData: v.array(
+    v.object({
+      state: v.picklist(['present', 'missing', 'unknown']),
+      mark: v.pipe(words, v.maxLength(256)),
+      isEmpty: v.boolean(),
+      isOurs: v.boolean(),
+      writers: v.array(v.pipe(words, v.maxLength(256))),
+    }),
+  ),
+  listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number() })),
   removeVolume: v.null(),
 }
 

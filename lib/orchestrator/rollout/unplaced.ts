@@ -1,6 +1,7 @@
 /** Explains the slots that a rehearsed change leaves without a new task, and searches for one change that makes room. Pure. */
 import type { ResolvedServiceSpec } from '../../model/service.js'
 import type { Unplaced } from '../../model/service-plan.js'
+import { dataWords } from '../../model/volume.js'
 import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../scheduler/index.js'
 import { sharesOf } from '../../store/census.js'
 import type { View } from '../../store/view.js'
@@ -44,7 +45,7 @@ function remedyFor(
   count: number,
 ): string | undefined {
   const volume = reasons.find((reason) => reason.kind === 'volume')
-  if (volume !== undefined) return `let the task run on ${volume.home.nodeName}, which has the volume ${volume.home.volume}`
+  if (volume !== undefined) return `let the task run on ${volume.home.nodeName}, which has the ${dataWords(volume.home.volume)}`
   let best = { room: 0, words: '' }
   for (const candidate of reasons.flatMap((reason) => candidatesFor(spec, reason, count))) {
     const room = roomFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { headOf } from '../../api/call-options.js'
 import type { ControlCaller } from '../../api/control.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
 import { read } from './read-parameters.js'
@@ -25,9 +25,19 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
   return {
     cluster,
     nodeName,
+    node: ref,
     async credentials(image, signal) {
       const head = headOf('pull', { signal, deadlineMs: credentialsWithinMs })
       return (await caller.call('images.credentials', { ref, image }, head)) ?? undefined
+    },
+    async admit(task, imagePaths, signal) {
+      try {
+        return await caller.call('volumes.admit', { ref, task, imagePaths }, headOf('volumes', { signal }))
+      } catch (error) {
+        // Managers of release 0.4.0 check no data.
+        if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return { type: 'go', existing: [], isGlobal: false }
+        throw error
+      }
     },
     progress(image, words) {
       // The next report replaces a lost one.

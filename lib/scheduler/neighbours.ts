@@ -1,0 +1,76 @@
+/** Finds the node for a task that has no binding yet, but whose data belongs with bound data. Pure. */
+import { meetsConstraints } from '../model/constraints.js'
+import { boundVolumesOf, isPath, keyOf } from '../model/volume.js'
+import type { View } from '../store/view.js'
+import { dataOfTask, hasMarks, homeOf, lastRunOf, type SlotRef, type VolumeHome } from '../store/volume-queries.js'
+
+interface Index {
+  readonly version: number
+  /** The names of the bound paths, by `keyOf`. */
+  readonly paths: ReadonlyMap<string, readonly string[]>
+  /** The services that may tie volumes together. */
+  readonly tying: readonly Omit<SlotRef, 'slot'>[]
+}
+
+const indexes = new WeakMap<View, Index>()
+
+function indexOf(view: View): Index {
+  const known = indexes.get(view)
+  if (known?.version === view.version) return known
+  const paths = new Map<string, string[]>()
+  for (const { name } of view.volumes()) if (isPath(name)) paths.set(keyOf(name), [...(paths.get(keyOf(name)) ?? []), name])
+  const tying = [...view.services()]
+    .filter(({ spec }) => (spec.task.mounts?.length ?? 0) > 1)
+    .map(({ id, specVersion }) => ({ service: id, specVersion }))
+  const index = { version: view.version, paths, tying }
+  indexes.set(view, index)
+  return index
+}
+
+/** The bindings that the same slot of any service has for a path. */
+export function bindingsOfPath(view: View, name: string): readonly string[] {
+  return indexOf(view).paths.get(keyOf(name)) ?? []
+}
+
+/** Adds to `names` every set that has a name in common with them, directly or through other sets. */
+export function tiedTo(names: Iterable<string>, sets: readonly (readonly string[])[]): ReadonlySet<string> {
+  const tied = new Set(names)
+  for (const name of tied) for (const set of sets) if (set.includes(name)) for (const other of set) tied.add(other)
+  return tied
+}
+
+/** The task's named volumes, and those that some service mounts together with them. */
+export function tiedVolumes(view: View, task: SlotRef): ReadonlySet<string> {
+  const own = dataOfTask(view, task).flatMap(({ name }) => (isPath(name) ? [] : [name]))
+  if (own.length === 0) return new Set()
+  const sets = indexOf(view).tying.flatMap(({ service, specVersion }) => {
+    const spec = view.spec(service, specVersion)
+    const slots = task.slot > 1 && task.slot <= (spec?.mode.replicas ?? 0) ? [1, task.slot] : [1]
+    return spec === undefined ? [] : slots.map((slot) => boundVolumesOf(spec, service, slot))
+  })
+  return tiedTo(own, sets)
+}
+
+/**
+ * The home of a tied volume, or of the same path in another service. A node that the task's constraints exclude is passed over.
+ * @param claimed The homes that the view does not show yet, by `keyOf`.
+ */
+export function neighbourOf(view: View, task: SlotRef, claimed?: ReadonlyMap<string, VolumeHome>): VolumeHome | undefined {
+  const data = dataOfTask(view, task)
+  if (data.length === 0) return undefined
+  const paths = data.filter(({ name }) => isPath(name))
+  const homes = [
+    ...[...tiedVolumes(view, task)].flatMap((name) => homeOf(view, name) ?? claimed?.get(name) ?? []),
+    ...paths.flatMap(({ name }) => bindingsOfPath(view, name).flatMap((each) => homeOf(view, each) ?? [])),
+    ...paths.flatMap(({ name }) => claimed?.get(keyOf(name)) ?? []),
+  ]
+  // Below level 5 no path can be bound. The slot's history keeps the task with its data, also while its peer is upgraded.
+  const path = hasMarks(view) ? undefined : paths.find(({ binds }) => binds)
+  const last = path && view.node(lastRunOf(view, task.service, task.slot)?.node ?? '')
+  if (path !== undefined && last !== undefined) homes.unshift({ volume: path.name, node: last.id, nodeName: last.name })
+  const constraints = view.spec(task.service, task.specVersion)?.placement.constraints ?? []
+  return homes.find((home) => {
+    const node = view.node(home.node)
+    return node === undefined ? constraints.length === 0 : meetsConstraints(node, constraints)
+  })
+}
