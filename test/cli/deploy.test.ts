@@ -95,5 +95,4 @@ t.test('a deploy names the services that a node without rights will not find', a
   world.state.nodes = [fakeNode('m1'), fakeNode('m2', { description: description && { ...description, driverStatus } })]
   t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
   t.match(world.err(), 'only on that node: ip is missing\n  s_web on m2 will not find s_db\n')
-  t.match(world.err(), /s_web mounts \S+\/a of whichever node runs it/)
 })

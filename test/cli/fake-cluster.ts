@@ -183,6 +183,7 @@ export function fakeCluster(state: FakeState): Cluster {
     ...imagesOver({
       call: async (verb, params) => {
         if (verb === 'images.pin' && 'spec' in params) return params.spec as never
+        if (verb === 'volumes.reserve') return null as never
         throw new Error(`the fake cluster has no ${verb}`)
       },
       stream: () => lines() as never,

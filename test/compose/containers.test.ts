@@ -58,6 +58,17 @@ t.test('the keys of a container arrive in the spec', async (t) => {
     ['deploy: {mode: global-job, x-skein-schedule: "@daily"}', 'mode', { job: 'global', schedule: { cron: '@daily' } }],
     ['deploy: {replicas: 3, x-skein-min-running: 2}', 'availability', { minRunning: 2 }],
     ['deploy: {rollback_config: {parallelism: 0, order: stop-first}}', 'rollback', { parallelism: 0, order: 'stop-first' }],
+    ['devices: [vendor.test/gpu=all]', 'task.container.cdiDevices', ['vendor.test/gpu=all']],
+    [
+      'tmpfs: ["/a:exec,uid=7,mode=700"]',
+      'task.mounts',
+      [{ type: 'tmpfs', target: '/a', options: ['exec', 'uid=7'], mode: 0o700 }],
+    ],
+    [
+      'volumes: [{type: bind, source: /a, target: /a, x-skein-shared: true}]',
+      'task.mounts',
+      [{ type: 'bind', source: '/a', target: '/a', shared: true }],
+    ],
     ['deploy: {labels: ["domains[0]=a"]}', 'labels.domains[0]', 'a'],
     ['x-skein-pre-deploy: {command: migrate up, timeout: 1m}', 'preDeploy', { command: ['migrate', 'up'], timeoutMs: 60_000 }],
   ]
@@ -72,7 +83,7 @@ t.test('a setting without effect is reported, and the service still runs', async
     ['volumes: [./a:/a:Z]', 'volumes[0]'],
     ['network_mode: service:vpn', 'network_mode'],
     ['ports: [80]; network_mode: host', 'ports'],
-    ['devices: [vendor.test/gpu=all]', 'devices[0]'],
+    ['tmpfs: ["/a:shiny"]', 'tmpfs[0]'],
     ['depends_on: [db]', 'depends_on.db'],
     ['build: https://example.test/app.git', 'build'],
     ['deploy: {restart_policy: {max_attempts: 3, window: 10s}}', 'deploy.restart_policy.max_attempts'],

@@ -2,29 +2,12 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import { keptRows } from '../../lib/backup/kept-rows.js'
-import type { VolumeMount } from '../../lib/model/mount.js'
 import { neverStartedMessage, type Task } from '../../lib/model/task.js'
 import { planPlacement, reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { boundVolumesOfTask } from '../../lib/store/volume-queries.js'
-import { BenchCluster, type ServiceShape } from '../orchestrator/bench-cluster.js'
-
-function clusterOfThree(): { cluster: BenchCluster; nodes: string[] } {
-  const cluster = new BenchCluster()
-  const nodes = cluster.nodes(3, { drivers: ['docker'] })
-  for (const { id, description } of [...cluster.tables.nodes()]) {
-    assert(description)
-    const software = { version: '0.3.0', level: 3 }
-    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
-  }
-  cluster.apply({ op: 'cluster.level', level: 3 })
-  return { cluster, nodes }
-}
-
-function shape(replicas: number, sources: readonly string[], more: Partial<VolumeMount> = {}): ServiceShape {
-  const mounts = sources.map((source, index) => ({ type: 'volume' as const, source, target: `/${index}`, ...more }))
-  return { replicas, task: { image: 'db', mounts } }
-}
+import type { BenchCluster, ServiceShape } from '../orchestrator/bench-cluster.js'
+import { clusterOfThree, mounting as shape } from './data-cluster.js'
 
 function whyPending({ tables, nowMs }: BenchCluster, task: Task): string {
   const report = planPlacement(tables, nowMs).explanations.get(reportKeyOf(tables, task))
@@ -115,15 +98,120 @@ t.test('bindings and logins go into snapshots and backups', async (t) => {
   t.match([...keptRows(rows, () => Uint8Array.of(2))], [{ record: { sealed: Uint8Array.of(2) } }, { record: { nodeName: 'n0' } }])
 })
 
+const nodesOf = (cluster: BenchCluster, service: string) => cluster.running(service).map(({ node }) => node)
+
+t.test('a writable created path binds each slot, and replicas stay spread', async (t) => {
+  const cases: readonly (readonly [ServiceShape, bindings: number])[] = [
+    [shape(3, ['/srv/data']), 3],
+    [shape(3, ['/srv/data'], { readOnly: true }), 0],
+    [shape(3, ['/srv/data'], { createSource: false }), 0],
+    [shape(3, ['/srv/data', 'cache'], { shared: true }), 0],
+    [{ ...shape(3, ['/srv/data']), mode: 'global' }, 0],
+  ]
+  for (const [spec, bindings] of cases) {
+    const { cluster } = clusterOfThree(5)
+    const db = cluster.service('db', spec)
+    cluster.settle()
+    t.same([new Set(nodesOf(cluster, db)).size, [...cluster.tables.volumes()].length], [3, bindings])
+  }
+})
+
+for (const level of [4, 5]) {
+  t.test(`at level ${level} a slot with a path waits for its node`, async (t) => {
+    const { cluster } = clusterOfThree(level)
+    const db = cluster.service('db', shape(1, ['/srv/data']))
+    cluster.settle()
+    const [home = ''] = nodesOf(cluster, db)
+    cluster.nodeState(home, 'down')
+    cluster.settleWithin(20_000)
+    t.match(whyPending(cluster, cluster.tasks(db).at(-1) as Task), /lack the directory \/srv\/data, which is on n/)
+    t.equal([...cluster.tables.volumes()].length, level - 4, 'an older manager would store no binding')
+    cluster.nodeState(home, 'ready')
+    cluster.settleWithin(20_000)
+    t.same(nodesOf(cluster, db), [home])
+  })
+}
+
+t.test('reaching level 5 binds paths where they run, keeps other bindings, and moves nothing', async (t) => {
+  const { cluster } = clusterOfThree(4)
+  const web = cluster.service('web', shape(3, ['/srv/logs']))
+  cluster.service('db', shape(1, ['data']))
+  cluster.settle()
+  const [tasks, data] = [[...cluster.tables.tasks()], cluster.tables.volume('data')]
+  cluster.apply({ op: 'cluster.level', level: 5 })
+  cluster.settleWithin(20_000)
+  t.strictSame([[...cluster.tables.tasks()], cluster.tables.volume('data')], [tasks, data])
+  t.same(
+    [1, 2, 3].map((slot) => cluster.tables.volume(`/srv/logs@web.${slot}`)?.node),
+    nodesOf(cluster, web),
+  )
+})
+
+t.test('a service follows the path of another, unless its constraints exclude that node', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['/srv/data']))
+  cluster.settle()
+  const backup = cluster.service('backup', shape(1, ['/srv/data/'], { readOnly: true }))
+  cluster.settle()
+  const [home] = nodesOf(cluster, db)
+  const apart = cluster.service('apart', { ...shape(1, ['/srv/data']), placement: { constraints: [`node.id != ${home}`] } })
+  cluster.settle()
+  t.same([nodesOf(cluster, backup), nodesOf(cluster, apart).length], [[home], 1])
+})
+
+t.test('services that exist together all start, however they tie their volumes', async (t) => {
+  const sources = fc.subarray(['aa', 'bb', 'cc', 'dd-1', 'dd-2', 'dd-{{.Task.Slot}}', '/srv/x'], { minLength: 1, maxLength: 3 })
+  const property = fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), sources), { maxLength: 4 }), (specs) => {
+    const { cluster } = clusterOfThree(5)
+    const ids = specs.map(([replicas, names], index) => cluster.service(`s${index}`, shape(replicas, names)))
+    cluster.settleWithin(20_000)
+    assert.deepEqual(
+      ids.map((id) => cluster.running(id).length),
+      specs.map(([replicas]) => replicas),
+    )
+  })
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 300, seed: 1 }))
+})
+
+t.test('a path counts as data only once its container has started', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['/srv/data']))
+  cluster.plan()
+  for (const state of ['starting', 'failed'] as const) cluster.observe(cluster.tasks(db)[0] as Task, state)
+  t.equal(cluster.tables.volume('/srv/data@db.1')?.hasData, false)
+})
+
+t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['data']))
+  cluster.settle()
+  const [node = ''] = nodesOf(cluster, db)
+  const { name = '', description } = cluster.tables.node(node) ?? {}
+  assert(description)
+  cluster.apply({ op: 'volume.mark', name: 'data', node, mark: 'id:1' }, { op: 'node.remove', id: node })
+  const id = 'again0000000'
+  cluster.apply(
+    { op: 'node.create', id, name, role: 'worker', availability: 'active', labels: {}, address: 'a:1', raftId: undefined },
+    { op: 'node.status', id, state: 'ready', message: '', description },
+  )
+  cluster.plan()
+  const rows = [...cluster.tables.rows()].filter(({ kind }) => kind === 'volume')
+  t.match(rows, [{ record: { node: id, mark: 'id:1', awaits: 'writers' } }])
+  t.equal(
+    JSON.stringify([...keptRows(rows, () => Uint8Array.of())].map((row) => unpackRow(packRow(row), 'row'))),
+    JSON.stringify(rows),
+  )
+})
+
 t.test('through any outages, no volume is ever used on two nodes', async (t) => {
-  const sources = fc.subarray(['aa', 'bb', 'cc-1', 'cc-{{.Task.Slot}}', 'dd-{{.Task.Slot}}'], { minLength: 1 })
+  const sources = fc.subarray(['aa', 'bb', 'cc-1', 'cc-{{.Task.Slot}}', 'dd-{{.Task.Slot}}', '/srv/x'], { minLength: 1 })
   const services = fc.array(fc.tuple(fc.integer({ min: 1, max: 4 }), sources), { minLength: 1, maxLength: 3 })
   const outages = fc.array(fc.tuple(fc.nat(2), fc.constantFrom('down' as const, 'ready' as const)), {
     minLength: 1,
     maxLength: 5,
   })
-  const property = fc.property(services, outages, (specs, changes) => {
-    const { cluster, nodes } = clusterOfThree()
+  const property = fc.property(services, outages, fc.constantFrom(3, 5), (specs, changes, level) => {
+    const { cluster, nodes } = clusterOfThree(level)
     for (const [index, [replicas, names]] of specs.entries()) cluster.service(`s${index}`, shape(replicas, names))
     const usedOn = new Map<string, string>()
     for (const [node, state] of changes) {

@@ -10,7 +10,7 @@ import { isTerminal } from '../../model/task.js'
 import { dataOf, dataWords, isPath, sourceOf, volumesOf } from '../../model/volume.js'
 import { resolveNode } from '../../store/index.js'
 import type { View } from '../../store/view.js'
-import { hasMarks, homeOf } from '../../store/volume-queries.js'
+import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/volume-queries.js'
 import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
@@ -78,10 +78,14 @@ function fullName(view: View, given: string): string {
 }
 
 /** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
-async function isLost({ store, engines }: VolumeWorld, { node, copies }: Volume): Promise<boolean> {
+async function isLost({ store, engines }: VolumeWorld, { name, node, copies }: Volume): Promise<boolean> {
   if (node === undefined || copies.some((copy) => copy.node === node)) return false
-  const record = store.view().node(node)
+  const view = store.view()
+  const record = view.node(node)
   if (record === undefined || record.state === 'down') return true
+  // A slow engine must not cost a running task its binding.
+  if ([...view.tasksOfNode(node)].some((task) => task.observed === 'running' && boundVolumesOfTask(view, task).includes(name)))
+    return false
   return (await engines.askAll([record], 'listVolumes', {}, listWithinMs / 2)).length === 0
 }
 

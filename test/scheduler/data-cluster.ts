@@ -1,0 +1,27 @@
+/** A simulated cluster whose services mount data. */
+import assert from 'node:assert/strict'
+import type { Mount } from '../../lib/model/mount.js'
+import { BenchCluster } from '../orchestrator/bench-cluster.js'
+
+export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: string[] } {
+  const cluster = new BenchCluster()
+  const nodes = cluster.nodes(3, { drivers: ['docker'] })
+  for (const { id, description } of [...cluster.tables.nodes()]) {
+    assert(description)
+    const software = { version: '0.5.0', level: 5 }
+    cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
+  }
+  cluster.apply({ op: 'cluster.level', level })
+  return { cluster, nodes }
+}
+
+/** A source that begins with a slash is a path that skein creates. */
+export function mounting(replicas: number, sources: readonly string[], more: object = {}) {
+  const mounts = sources.map(
+    (source, index): Mount =>
+      source.startsWith('/')
+        ? { type: 'bind', source, target: `/${index}`, createSource: true, ...more }
+        : { type: 'volume', source, target: `/${index}`, ...more },
+  )
+  return { replicas, task: { image: 'db', mounts } }
+}
