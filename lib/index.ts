@@ -25,6 +25,7 @@ export type {
   BuildOptions,
   BuildSpec,
   BuiltImage,
+  HostReport,
   Images,
   LoginSpec,
   Registries,

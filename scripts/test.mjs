@@ -1,16 +1,17 @@
 // Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
 // `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
+// `--engine DIR` also runs the tests of images, builds and names with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { delimiter, dirname, join, relative } from 'node:path'
+import { delimiter, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
-import { isInSuite, kindOf, longest, suites } from './test/suites.mjs'
+import { isInSuite, kindOf, longest, onEachEngine, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -37,6 +38,7 @@ const seconds = new Map()
 const { positionals: asked, values } = parseArgs({
   allowPositionals: true,
   options: {
+    engine: { type: 'string' },
     node: { type: 'string', multiple: true, default: [] },
     suite: { type: 'string', default: 'all' },
     times: { type: 'boolean' },
@@ -66,6 +68,8 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
   // The longest check is as long as a long file of tests.
   if (asked.length === 0)
     jobs.splice(longest.length, 0, ...checks.map((each) => ({ kind: 'computes', run: () => check(...each) })))
+  const again = values.engine === undefined ? [] : files.filter((file) => onEachEngine.includes(nameOf(file)))
+  jobs.splice(Math.min(alone.length, longest.length), 0, ...again.map((file) => testJob([file], undefined, resolve(values.engine))))
   const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
   jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
   await runInLanes(jobs, processors, ending.signal)
@@ -124,12 +128,13 @@ function topFolder(file) {
 /**
  * Runs the files in one process.
  * @param other `{ version, program }` of another Node than this one.
+ * @param engine The directory of another `dockerd` than the installed one.
  */
-function testJob(files, other) {
+function testJob(files, other, engine) {
   const [file] = files
   const isBatch = files.length > 1
   const paths = files.map((each) => join(tests, each))
-  const name = `${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
+  const name = `${engine === undefined ? '' : 'second engine: '}${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
   const run = async () => {
     const node = other === undefined ? process.execPath : await other.program
     if (node === undefined) return
@@ -137,7 +142,7 @@ function testJob(files, other) {
     const { passed, failed, skipped, words } = await runTapFile(name, isBatch ? 'scripts/test/batch.mjs' : paths[0], {
       node,
       args: isBatch || other !== undefined ? [`${topFolder(file)}-${other?.version ?? 'own'}`] : [],
-      variables: { SKEIN_TEST_FILES: paths.join(delimiter) },
+      variables: { SKEIN_TEST_FILES: paths.join(delimiter), ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }) },
     })
     seconds.set(name, secondsSince(startedAt))
     if (values.times) console.log(`${name}: ${seconds.get(name)} s`)

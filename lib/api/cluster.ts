@@ -182,6 +182,8 @@ export function clusterOver(
     nodes: {
       get: (ref, o) => call('nodes.get', { ref }, o),
       list: (o) => call('nodes.list', {}, o),
+      checkHosts: ({ node, ...o } = {}) =>
+        call('hosts.check', node === undefined ? {} : { ref: node }, { deadlineMs: 60_000, ...o }, { name: 'nodes.checkHosts' }),
       async drain(ref, o, ...extra) {
         warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
         checkWait('nodes.drain', o)

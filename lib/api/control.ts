@@ -187,6 +187,7 @@ export const readVerbs: ReadonlySet<Verb> = new Set<Verb>([
   'tasks.list',
   'tasks.get',
   'tasks.why',
+  'hosts.check',
   'images.pin',
   'images.credentials',
   'builds.read',

@@ -4,7 +4,7 @@ import type { Admission, BuildOutput, BuildSettings, EngineCalls } from '../driv
 import type { Credentials } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import { mapOf } from '../model/validate.js'
-import type { BuiltImage, LoginSpec, Registry, Volume } from './image-types.js'
+import type { BuiltImage, HostReport, LoginSpec, Registry, Volume } from './image-types.js'
 import type { List } from './types.js'
 
 type OnNode<Params> = Params & { readonly node: string }
@@ -23,6 +23,8 @@ export interface ImageVerbs {
   'builds.feed': [OnNode<EngineCalls['feedBuild'][0]>, boolean]
   'builds.read': [OnNode<EngineCalls['readBuild'][0]>, BuildOutput]
   'builds.end': [OnNode<EngineCalls['endBuild'][0]>, null]
+  /** Managers before release 0.5.0 throw ERR_SKEIN_UNKNOWN_METHOD. */
+  'hosts.check': [{ readonly ref?: string }, readonly HostReport[]]
   'registries.login': [Required<LoginSpec>, Registry & { readonly unchecked?: string }]
   'registries.logout': [{ readonly registry: string }, null]
   'registries.list': [Record<never, never>, List<Registry>]
@@ -67,6 +69,7 @@ export const imageSchemas = {
   'builds.feed': v.strictObject({ ...ofBuild, offset: count, data: v.instance(Uint8Array) }),
   'builds.read': v.strictObject({ ...ofBuild, from: count }),
   'builds.end': v.strictObject(ofBuild),
+  'hosts.check': v.strictObject({ ref: v.exactOptional(short) }),
   'registries.login': v.strictObject({
     registry: short,
     username: short,

@@ -1,5 +1,5 @@
 /** The public types for images, registries and volumes. See docs/images.md and docs/volumes.md. */
-import type { BuildSettings } from '../drivers/engine-store.js'
+import type { BuildSettings, HostProblem } from '../drivers/engine-store.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, List } from './types.js'
 
@@ -37,6 +37,14 @@ export interface Images {
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED
    */
   build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
+}
+
+/** What keeps containers from working on one node. */
+export interface HostReport {
+  readonly node: string
+  readonly nodeName: string
+  /** Empty if all is well. */
+  readonly problems: readonly HostProblem[]
 }
 
 export interface LoginSpec {

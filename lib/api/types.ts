@@ -12,7 +12,7 @@ import type { DesiredState, TaskState } from '../model/task.js'
 import type { Coordination } from './duty-types.js'
 import type { ClusterEvent, EventOptions } from './event-types.js'
 import type { Hold, RouteCertificate, UrlWhy } from './http-control.js'
-import type { Images, Registries, Volumes } from './image-types.js'
+import type { HostReport, Images, Registries, Volumes } from './image-types.js'
 import type { JobStatus, Jobs } from './job-types.js'
 import type { KV } from './kv-types.js'
 import type { Endpoint, Networks } from './network-types.js'
@@ -300,6 +300,11 @@ export interface Tasks {
 export interface Nodes {
   get(ref: string, o?: Call): Promise<Node>
   list(o?: Call): Promise<List<Node>>
+  /**
+   * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
+   * for a few seconds. The default deadline is one minute.
+   */
+  checkHosts(o?: Call & { readonly node?: string }): Promise<readonly HostReport[]>
   /** Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended. */
   drain(ref: string, o?: DrainCall): Promise<Node>
   /** Assigns the node no new tasks. Running tasks stay. */

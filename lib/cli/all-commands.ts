@@ -7,6 +7,7 @@ import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
 import { addEventsCommand } from './commands/events.js'
+import { addFenceCommand } from './commands/fence.js'
 import { addWhyCommand } from './commands/http.js'
 import { addJobCommands } from './commands/job.js'
 import { addKvCommands } from './commands/kv.js'
@@ -35,6 +36,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addClusterCommands(program, act)
   addLevelCommands(program, act)
   addDoctorCommand(program, act)
+  addFenceCommand(program, act)
   addNodeCommands(program, act)
   addServiceCommands(program, act, world)
   addRolloutCommands(program, act)

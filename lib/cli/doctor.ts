@@ -5,13 +5,14 @@
  * worker, but no other peer.
  */
 import type { CertificateAuthority, Node, NodeLoad, Status } from '../api/types.js'
+import type { HostProblem } from '../drivers/engine-store.js'
 import { findLevel, softwareOf } from '../model/level.js'
 import { memory } from './print.js'
 
 export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 
 export interface Finding {
-  readonly check: Check
+  readonly check: Check | HostProblem['check']
   /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
   readonly text: string
@@ -302,7 +303,7 @@ function namesOf(nodes: readonly Node[]): string {
   return listOf(nodes.map(({ name }) => name))
 }
 
-function listOf(texts: readonly string[]): string {
+export function listOf(texts: readonly string[]): string {
   const more = texts.length - namedMax
   return `${texts.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }

@@ -52,7 +52,7 @@ export function cpus(text: string): number {
 export function hostPort(text: string): string {
   const found = /^(?:\[[0-9a-fA-F:.]+\]|[^\s:/@[\]]*):(\d{1,5})$/.exec(text)
   if (found !== null && Number(found[1]) <= 65_535) return text.startsWith(':') ? `0.0.0.0${text}` : text
-  throw new InvalidArgumentError('Expected HOST:PORT with a port up to 65535, as 127.0.0.1:7946 or 127.0.0.1:0 for a free port.')
+  throw new InvalidArgumentError('Expected HOST:PORT with a port up to 65535, as 127.0.0.1:7470 or 127.0.0.1:0 for a free port.')
 }
 
 /** Like `hostPort`, but also accepts `none`. */

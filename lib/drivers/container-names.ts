@@ -32,6 +32,15 @@ export interface ContainerNames {
   setContainer(task: string, container: NamedContainer | undefined): Promise<void>
 }
 
+/** The DNS server answers this name with its own address. It has no dot, like the names of services. */
+export const probeName = 'skein-host-check'
+
+/**
+ * The proxy's listeners lie above the ports of outgoing connections. A host's firewall must admit them, because it sees a packet
+ * after its redirection.
+ */
+export const listenerPorts = { from: 61_000, count: 4_500 }
+
 /** The upper half of the subnet, which holds the DNS server and the virtual addresses. */
 export function virtualRangeOf({ subnet: { first, size } }: NetworkBridge): Subnet {
   return { first: first + size / 2, size: size / 2 }

@@ -69,6 +69,19 @@ export interface BuildOutput {
   readonly end?: { readonly digest?: string; readonly failure?: string }
 }
 
+/** Something on a host that keeps containers from working. */
+export interface HostProblem {
+  readonly check: 'rights' | 'firewall' | 'names'
+  readonly text: string
+  /** The line to add, or the command to run. */
+  readonly remedy: string
+}
+
+/** The report of a host that could not be asked. */
+export function uncheckedHost(why: string, remedy: string): readonly HostProblem[] {
+  return (['rights', 'firewall', 'names'] as const).map((check) => ({ check, text: `not checked: ${why}`, remedy }))
+}
+
 /** method → [parameters, result]. */
 export interface EngineCalls {
   /**
@@ -76,6 +89,8 @@ export interface EngineCalls {
    * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
    */
   findImage: [{ readonly image: string }, { readonly id?: string; readonly digest?: string; readonly isUnproven?: boolean }]
+  /** Starts two containers for a few seconds. */
+  checkHost: [Record<never, never>, readonly HostProblem[]]
   /** Null if the registry accepts the login. */
   checkLogin: [
     { readonly registry: string; readonly credentials: Credentials },

@@ -95,7 +95,8 @@ async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Buffe
   if (sizeBytes === 0) return
   const stream = createReadStream(file, { end: sizeBytes - 1 })
   yield* stream
-  if (stream.bytesRead < sizeBytes) throw invalid('build.context', `${String(file)} changed while it was read; build again`, String(file))
+  if (stream.bytesRead < sizeBytes)
+    throw invalid('build.context', `${String(file)} changed while it was read; build again`, String(file))
   yield paddingOf(sizeBytes)
 }
 

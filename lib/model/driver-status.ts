@@ -5,6 +5,9 @@ import type { ResolvedServiceSpec } from './service.js'
 /** Ends the trouble of a driver whose peer may not open the engine's socket. */
 export const closedSocketWords = 'refuses this user; add the user to the group docker'
 
+/** Begins the `namesObstacle` of a node whose containers resolve no name at all. */
+export const firewallWords = 'the firewall of the host drops what containers send to their node'
+
 type Described = Pick<Node, 'description'>
 
 /** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */
@@ -22,7 +25,7 @@ export function driverObstacle(
 export function driverTroubles({ description }: Described): string | undefined {
   return (
     Object.values(description?.driverStatus ?? {})
-      .flatMap(({ trouble }) => trouble ?? [])
+      .flatMap(({ trouble, namesObstacle }) => trouble ?? (namesObstacle?.startsWith(firewallWords) ? namesObstacle : []))
       .join('; ') || undefined
   )
 }

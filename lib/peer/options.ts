@@ -124,7 +124,7 @@ export interface ResolvedPeerOptions {
 
 const address = v.pipe(
   v.string(),
-  v.regex(/^(\[[^\]]+\]|[^:[\]]+):\d{1,5}$/, 'expected host:port, such as 127.0.0.1:7946 or [::1]:0'),
+  v.regex(/^(\[[^\]]+\]|[^:[\]]+):\d{1,5}$/, 'expected host:port, such as 127.0.0.1:7470 or [::1]:0'),
 )
 const whole = (from: number, to: number) =>
   v.pipe(
@@ -150,7 +150,7 @@ const schema = v.strictObject({
   ),
   expect: v.optional(whole(1, 15)),
   listen: v.optional(
-    v.union([v.literal(nowhere), address], `expected host:port, such as 127.0.0.1:7946 or [::1]:0, or ${nowhere}`),
+    v.union([v.literal(nowhere), address], `expected host:port, such as 127.0.0.1:7470 or [::1]:0, or ${nowhere}`),
   ),
   advertise: v.optional(address),
   datagrams: v.optional(v.boolean('expected true or false')),

@@ -40,6 +40,7 @@ export const permissions: Readonly<Record<string, Row>> = {
   'control.tasks.stats': everybody,
   'control.tasks.why': everybody,
   'control.routes.why': everybody,
+  'control.hosts.check': everybody,
   'control.watch': everybody,
   'control.logs': everybody,
   // These two do less for a worker's key: see `restrictableVerbs`.

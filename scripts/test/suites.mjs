@@ -73,6 +73,9 @@ const simulations = [
 export const longest = [
   'examples/voting-app',
   'system/images',
+  'system/builds',
+  'system/image-pins',
+  'system/container-host',
   'system/names-containers',
   'system/rollouts',
   'overlay/namespaces',
@@ -86,6 +89,9 @@ export const longest = [
   'cluster/roles',
   'sim/raft',
 ]
+
+/** The tests of images, builds and names. They depend on the engine's version and on its image store. */
+export const onEachEngine = ['system/builds', 'system/image-pins', 'system/images', 'system/names-containers', 'system/names-hosts']
 
 export const suites = ['all', 'quick', ...Object.keys(separate)]
 

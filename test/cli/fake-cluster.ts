@@ -303,6 +303,7 @@ export function fakeCluster(state: FakeState): Cluster {
         heard('nodes.list')
         return listOf(state.nodes)
       },
+      checkHosts: async () => [],
       async drain(ref) {
         heard('nodes.drain', ref)
         return { ...find('node', state.nodes, ref), availability: 'drain' }

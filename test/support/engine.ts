@@ -182,7 +182,7 @@ export class TestEngine {
     const places = [`--data-root=${dir}/data`, `--exec-root=${dir}/exec`, `--pidfile=${dir}/pid`, `--host=unix://${this.socket}`]
     const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags]
     for (const file of ['pid', 'exec/containerd/containerd.pid']) rmSync(join(dir, file), { force: true })
-    this.#process = await serve(this.machine, dir, ['dockerd', ...places, ...flags], () => this.docker.ping())
+    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...places, ...flags], () => this.docker.ping())
   }
 
   /** Containers keep running after SIGKILL. SIGTERM stops them. */

@@ -12,6 +12,7 @@ import { changeSpec } from '../service-spec/change.js'
 import { changesFrom, modes } from '../service-spec/options.js'
 import type { Session } from '../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
+import { withImagePinned } from './stack-images.js'
 
 export interface SpecFlags extends OptionValues, WaitOptions {
   readonly name?: string
@@ -27,7 +28,7 @@ export async function createService(session: Session, command: readonly string[]
   }
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()
-  return waitFor(session, [await services.create(spec, session.call)], options)
+  return waitFor(session, [await services.create(await withImagePinned(session, spec), session.call)], options)
 }
 
 /** `skein run IMAGE`. */

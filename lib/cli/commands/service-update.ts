@@ -11,6 +11,7 @@ import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
 import type { Session } from '../session.js'
 import { readEnvFiles, type SpecFlags, specFrom } from './service-create.js'
 import { waitFor } from './service-wait.js'
+import { withImagePinned } from './stack-images.js'
 
 /**
  * Reads `update SERVICE --flag … -- COMMAND…` and `update --name SERVICE --flag … COMMAND…`. In the second, flags end where the new command
@@ -135,10 +136,14 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
       return waitFor(session, [current], options, 'scale')
   }
   let before: ServiceSpec | undefined
+  const pin =
+    options.image === undefined ? undefined : await withImagePinned(session, change((await services.get(ref, session.call)).spec))
+  const { image, localImage } = pin?.task ?? {}
   // A write conflict calls this function again. The result of the last call is stored.
   const remember = (spec: ServiceSpec): ServiceSpec => {
     before = spec
-    return change(spec)
+    const changed = change(spec)
+    return image === undefined ? changed : { ...changed, task: { ...changed.task, image, ...(localImage && { localImage }) } }
   }
   const service =
     options.ifVersion === undefined

@@ -5,6 +5,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'
 import { ServiceOutcomes } from './service-outcomes.js'
+import { sayUnreachableNames } from './stack-names.js'
 
 export interface WaitOptions {
   readonly detach?: boolean
@@ -19,9 +20,11 @@ export async function waitFor(
 ): Promise<ExitCode> {
   const outcomes = new ServiceOutcomes(session)
   for (const service of changed) outcomes.add(service)
+  // This note may explain a failure, and must not replace its error.
+  const sayNames = () => sayUnreachableNames(session, changed).catch(() => undefined)
   const texts = detach
     ? changed.map(({ name, desired }) => `${name} is to run ${desired}`)
-    : [...(await outcomes.reporting(() => outcomes.wait(kind)))]
+    : [...(await outcomes.reporting(() => outcomes.wait(kind).finally(sayNames)))]
   const { services } = outcomes
   const addresses = await Promise.all(services.map((service) => addressesOf(session, service)))
   texts.push(...services.flatMap(({ name }, index) => addressLines(name, addresses[index] ?? [])))

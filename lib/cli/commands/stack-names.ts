@@ -1,4 +1,5 @@
 import type { Service } from '../../api/types.js'
+import { firewallWords } from '../../model/driver-status.js'
 import { hasOwnAddress } from '../../model/port.js'
 import type { Session } from '../session.js'
 
@@ -13,20 +14,22 @@ interface Placed {
 /** Prints which containers will not find a service of their networks, because their node cannot serve names. */
 export async function sayUnreachableNames(session: Session, services: readonly Service[]): Promise<void> {
   const containers = services.filter(({ spec }) => hasOwnAddress(spec.task) && spec.task.networks !== undefined)
-  if (containers.length < 2) return
+  if (!services.some(({ spec }) => hasOwnAddress(spec.task))) return
   const { nodes, tasks } = await session.cluster()
   const limited = (await nodes.list(session.call)).items.flatMap(({ name, description }) => {
     const why = description?.driverStatus?.docker?.namesObstacle
     return why === undefined ? [] : { node: name, why }
   })
-  if (limited.length === 0) return
+  const blocked = limited.filter(({ why }) => why.startsWith(firewallWords))
+  for (const { node, why } of blocked) session.output.say(`warning: no name resolves in containers on ${node}: ${why}`)
+  if (limited.length === blocked.length || containers.length < 2) return
   const placed: Placed[] = []
   for (const { id, name, spec, desired } of containers) {
     const { items } = await tasks.list({ service: id }, session.call)
     const on = new Set(items.flatMap((task) => (task.desired === 'running' && task.nodeName) || []))
     if (desired > 0) placed.push({ name, on, networks: spec.task.networks ?? [], isJob: spec.mode?.job !== undefined })
   }
-  for (const { node, why } of limited) {
+  for (const { node, why } of limited.filter((each) => !blocked.includes(each))) {
     const lines = unreachableFrom(node, placed)
     if (lines.length > 0)
       session.output.say([

@@ -1,16 +1,56 @@
 /**
  * Removes containers that must not outlive their peer: those of self-fencing tasks, and all those of a peer without a directory,
- * which can never return. A helper process acts when its standard input closes, so it also covers SIGKILL.
+ * which can never return. A helper process acts when its standard input closes, so it also covers SIGKILL. A supervisor
+ * may kill the helper too, so the list is also kept in a file for `skein fence`.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { readFile, rm } from 'node:fs/promises'
 import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import { messageOf, SkeinError } from '../../base/errors.js'
 
 /** What the helper removes for one task. */
 export interface Guarded {
   readonly container: string
   readonly networks: readonly string[]
   readonly dir: string | undefined
+}
+
+interface GuardFile {
+  readonly socket: string
+  readonly tasks: readonly Guarded[]
+}
+
+const fileName = 'guarded.json'
+
+/**
+ * Does the helper's work for a peer that has ended. Resolves with the ids of the containers that were still there.
+ * @throws {SkeinError} ERR_SKEIN_UNREACHABLE, ERR_SKEIN_STORAGE
+ */
+export async function removeGuarded(driverDir: string): Promise<readonly string[]> {
+  const file = join(driverDir, fileName)
+  let listed: GuardFile
+  try {
+    listed = JSON.parse(await readFile(file, 'utf8'))
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return []
+    throw new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be read: ${messageOf(cause)}`, { file }, { cause })
+  }
+  const { Engine, ignoring } = await import('./engine.js')
+  const engine = new Engine(listed.socket)
+  const removed = await Promise.all(
+    listed.tasks.map(async ({ container, dir }) => {
+      const request = engine.call('DELETE', `/containers/${container}`, { query: { force: true, v: true } })
+      // 409: the helper has survived, and is removing the container.
+      const isRemoved = await request.then(() => true, ignoring(404, 409))
+      if (dir !== undefined) await rm(dir, { recursive: true, force: true })
+      return isRemoved ? [container] : []
+    }),
+  )
+  await rm(file, { force: true })
+  return removed.flat()
 }
 
 /** Reads lines of `[task, Guarded | null]`. It ignores the signals that a service manager sends to all of a peer's processes. */
@@ -32,21 +72,27 @@ require('node:readline').createInterface({ input: process.stdin }).on('line', (l
 
 export class ContainerGuard {
   readonly #socket: string
+  readonly #dir: string | undefined
   readonly #tasks = new Map<string, Guarded>()
   #helper: ChildProcess | undefined
 
-  constructor(socket: string) {
+  /** @param dir The driver's directory. */
+  constructor(socket: string, dir: string | undefined) {
     this.#socket = socket
+    this.#dir = dir
   }
 
   watch(task: string, guarded: Guarded): void {
     this.#tasks.set(task, guarded)
     if (this.#helper === undefined) this.#spawn()
     else this.#send(task, guarded)
+    this.#save()
   }
 
   forget(task: string): void {
-    if (this.#tasks.delete(task)) this.#send(task, null)
+    if (!this.#tasks.delete(task)) return
+    this.#send(task, null)
+    this.#save()
   }
 
   /** Resolves when the helper has removed what is still guarded. */
@@ -57,6 +103,20 @@ export class ContainerGuard {
     helper.ref()
     helper.stdin?.end()
     await once(helper, 'exit')
+  }
+
+  /** Synchronous, so that a container is listed before it starts. A power cut needs no list, because it ends the containers. */
+  #save(): void {
+    if (this.#dir === undefined) return
+    const file = join(this.#dir, fileName)
+    const listed: GuardFile = { socket: this.#socket, tasks: [...this.#tasks.values()] }
+    try {
+      mkdirSync(this.#dir, { recursive: true, mode: 0o700 })
+      writeFileSync(`${file}.new`, JSON.stringify(listed))
+      renameSync(`${file}.new`, file)
+    } catch {
+      // A disk that refuses this also refuses the task's state, and the peer stops its tasks.
+    }
   }
 
   #spawn(): void {

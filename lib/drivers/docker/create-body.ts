@@ -27,8 +27,9 @@ export interface Surroundings {
   readonly network: Attachment | undefined
   /** The peer cannot reach container addresses, so the engine forwards every port from loopback. */
   readonly forwardsPorts: boolean
-  /** Replaces the task's own DNS servers. */
+  /** These replace the task's own DNS settings. */
   readonly dnsServers?: readonly string[] | undefined
+  readonly dnsOptions?: readonly string[] | undefined
   readonly cpus: number
   /** With `isLeftToEngine`, the engine's own bounds apply. */
   readonly log: {
@@ -115,8 +116,7 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
     ExtraHosts: container.hosts,
     Dns: around.dnsServers ?? container.dns?.servers,
     DnsSearch: container.dns?.search,
-    // A service's name must win over the machine's search domains. The engine's resolver sets the same option.
-    DnsOptions: around.network?.bridge?.isShared ? ['ndots:0'] : container.dns?.options,
+    DnsOptions: around.dnsOptions ?? container.dns?.options,
     Devices: container.devices?.map(deviceOf),
     DeviceRequests: container.cdiDevices && [{ Driver: 'cdi', DeviceIDs: container.cdiDevices }],
     ShmSize: container.shmBytes,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
+import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
@@ -8,6 +9,7 @@ import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
 import { engineLostMessage } from '../../model/task.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import type { HostProblem } from '../engine-store.js'
 import { LogShelf } from '../log-shelf.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
@@ -16,6 +18,9 @@ import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf,
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
+import { HostCheck } from './host/host-check.js'
+import { isProbe } from './host/probe.js'
+import { isMark } from './image-marks.js'
 import { DockerStore } from './image-store.js'
 import { label, ofNode } from './labels.js'
 import { LogBounds } from './log-bounds.js'
@@ -34,10 +39,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false
-  const store = new DockerStore(
-    () => attached().engine,
-    () => attached().dir,
-  )
+  const store = new DockerStore(() => attached())
   // Without a peer, as in the contract suite, the driver owns its containers under a random id.
   const attached = (): DockerDriver => {
     driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
@@ -85,6 +87,7 @@ class DockerDriver {
   readonly #names: Names
   readonly #files: PayloadFiles
   readonly #guard: ContainerGuard
+  readonly #hostCheck: HostCheck
   readonly #dir: string | undefined
   readonly #shelf: LogShelf
   readonly #data: TaskData
@@ -109,7 +112,15 @@ class DockerDriver {
     this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
-    this.#guard = new ContainerGuard(settings.socket)
+    this.#guard = new ContainerGuard(settings.socket, host.dir)
+    this.#hostCheck = new HostCheck({
+      ...host,
+      engine: this.#engine,
+      statusChanged: () => host.statusChanged(),
+      prepare: (task, signal) => this.prepare(task, signal),
+      ready: () => this.#ready(),
+      namesObstacle: () => this.#names.obstacle,
+    })
     this.#logBounds = new LogBounds(this.#engine)
     this.#data = new TaskData({
       engine: this.#engine,
@@ -131,8 +142,12 @@ class DockerDriver {
     return this.#dir
   }
 
+  checkHost(): Promise<readonly HostProblem[]> {
+    return this.#hostCheck.check()
+  }
+
   status(): DriverStatus {
-    const { obstacle } = this.#names
+    const obstacle = this.#names.obstacle ?? this.#hostCheck.obstacle
     return {
       ...this.#watch.status,
       allowsPrivileged: this.#settings.allowPrivileged,
@@ -160,6 +175,8 @@ class DockerDriver {
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         await this.#data.adopt(task, found)
         this.#tasks.add(task.id)
+        if (task.spec.selfFenceAfterMs !== undefined)
+          this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         await this.#rejoin(task, found)
         units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
       }
@@ -185,6 +202,7 @@ class DockerDriver {
   /** Containers that were not stopped keep running, unless the guard removes them. */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
+    await this.#hostCheck.close()
     await Promise.allSettled(this.#pending)
     if (this.#hasLeftovers) await this.#sweep()
     if (this.#host.dir === undefined) await this.#data.removeAll().catch((error: unknown) => this.#sweepLater(error))
@@ -206,7 +224,8 @@ class DockerDriver {
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)
-      const { networks, dnsServers } = await this.#join(task, info, this.#names.obstacle === undefined)
+      const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
+      if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
       const files = await this.#files.write(task)
       const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
       const around = {
@@ -217,6 +236,7 @@ class DockerDriver {
         tmpfs: Tmpfs,
         network: networks[0],
         dnsServers,
+        dnsOptions,
         forwardsPorts: hidesBridges(info),
         cpus: info.NCPU,
         log,
@@ -253,7 +273,9 @@ class DockerDriver {
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
   async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<void> {
     try {
-      await this.#join(task, this.#watch.info ?? (await this.#ready()), HostConfig.NetworkMode === defaultBridgeName)
+      const info = this.#watch.info ?? (await this.#ready())
+      const { dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
+      if (dnsServers !== undefined) this.#hostCheck.watchLater()
     } catch (error) {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
     }
@@ -285,7 +307,9 @@ class DockerDriver {
   async #create(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted()
     const name = containerName(task)
-    const request = { query: { name, platform: task.spec.container?.platform }, body: createBody(task, around) }
+    // A variant was chosen for its platform already.
+    const platform = isMark(around.image) ? undefined : task.spec.container?.platform
+    const request = { query: { name, platform }, body: createBody(task, around) }
     const create = async (): Promise<string> =>
       (await this.#engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
     try {

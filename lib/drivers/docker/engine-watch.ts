@@ -14,11 +14,19 @@ export interface EngineInfo {
   readonly PidsLimit: boolean
   readonly OperatingSystem: string
   readonly SecurityOptions?: readonly string[] | null
+  readonly isPodman?: boolean
 }
 
-/** Whether the engine's bridges lie in a virtual machine or a rootless network namespace, out of the peer's reach. */
-export function hidesBridges({ OperatingSystem, SecurityOptions }: EngineInfo): boolean {
-  return process.platform !== 'linux' || OperatingSystem === 'Docker Desktop' || (SecurityOptions ?? []).includes('name=rootless')
+/** Why the peer cannot use the engine's bridges, or undefined if it can. */
+export function whyBridgesHide({ OperatingSystem, SecurityOptions, isPodman }: EngineInfo): string | undefined {
+  if (isPodman) return 'Podman has a network stack of its own, on which skein serves no names'
+  const isApart =
+    process.platform !== 'linux' || OperatingSystem === 'Docker Desktop' || SecurityOptions?.includes('name=rootless')
+  return isApart ? 'the bridges of Docker Desktop and of a rootless engine are out of reach' : undefined
+}
+
+export function hidesBridges(info: EngineInfo): boolean {
+  return whyBridgesHide(info) !== undefined
 }
 
 /** Running containers notice a lost engine at once, so this period matters only for idle nodes, hangs and disks. */
@@ -78,7 +86,7 @@ export class EngineWatch {
       if (this.#info !== undefined) await this.#engine.read('/containers/json', { query: { limit: 1 }, timeoutMs })
       else {
         runtime = await this.#engine.greet(timeoutMs)
-        this.#info = await this.#engine.read<EngineInfo>('/info', { timeoutMs })
+        this.#info = { ...(await this.#engine.read<EngineInfo>('/info', { timeoutMs })), isPodman: runtime.startsWith('Podman') }
       }
     } catch (error) {
       this.#info = undefined

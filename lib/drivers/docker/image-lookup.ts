@@ -19,7 +19,9 @@ export async function findImage(
   const found = await inspectImage(engine, image, signal)
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests } = found
-  const digest = (RepoDigests ?? []).map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
+  const digest = (RepoDigests ?? [])
+    .map(readImage)
+    .find((each) => each?.registry === registry && each.repository === repository)?.digest
   if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return { id }
   return { id, digest, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
 }

@@ -1,10 +1,9 @@
-import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { type LocalImage, parseImage } from '../../model/image.js'
 import type { Assigned } from '../driver.js'
-import type { EngineStore, EngineStoreHost } from '../engine-store.js'
+import type { EngineStore, EngineStoreHost, HostProblem } from '../engine-store.js'
 import { Builds } from './build/builds.js'
 import { BuildCache } from './build/cache.js'
 import type { Engine, EngineSetup } from './engine.js'
@@ -24,6 +23,13 @@ export interface ReadyImage {
   readonly info: Dockerode.ImageInspectInfo
 }
 
+/** The driver of the peer's present start. */
+export interface StoreDriver {
+  readonly engine: Engine
+  readonly dir: string | undefined
+  checkHost(): Promise<readonly HostProblem[]>
+}
+
 interface SharedPull {
   readonly done: Promise<void>
   readonly abandoned: AbortController
@@ -35,7 +41,7 @@ const untilCreatedMs = 5_000
 
 /** The images and volumes of one Docker engine. */
 export class DockerStore implements EngineStore {
-  readonly #engine: () => Engine
+  readonly #driver: () => StoreDriver
   /** The default serves a driver that is used without a peer. */
   #host: EngineStoreHost = {
     cluster: 'none',
@@ -46,16 +52,21 @@ export class DockerStore implements EngineStore {
   }
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
-  readonly #cache: BuildCache
+  readonly #cache = new BuildCache(() => this.#driver().dir)
   readonly #pulls = new Map<string, SharedPull>()
 
   readonly calls: EngineStore['calls'] = {
     findImage: async ({ image }, signal) => findImage(this.#engine(), this.#host.cluster, image, signal),
+    checkHost: async () => this.#driver().checkHost(),
     checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
     askRegistry: async (question, signal) => askRegistry(this.#engine(), question, signal),
     isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
     pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
-    startBuild: async (order) => this.#builds.start({ engine: this.#engine(), cluster: this.#host.cluster, ledger: this.#ledger, cache: this.#cache }, order),
+    startBuild: async (order) =>
+      this.#builds.start(
+        { engine: this.#engine(), cluster: this.#host.cluster, ledger: this.#ledger, cache: this.#cache },
+        order,
+      ),
     feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     endBuild: ({ build }) => this.#builds.end(build),
@@ -65,12 +76,12 @@ export class DockerStore implements EngineStore {
     removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
-  constructor(engine: () => Engine, dir: () => string | undefined) {
-    this.#engine = engine
-    this.#cache = new BuildCache(() => {
-      const own = dir()
-      return own && join(own, 'builds.json')
-    })
+  constructor(driver: () => StoreDriver) {
+    this.#driver = driver
+  }
+
+  #engine(): Engine {
+    return this.#driver().engine
   }
 
   connect(host: EngineStoreHost): void {
@@ -106,7 +117,13 @@ export class DockerStore implements EngineStore {
     return this.#builds.close()
   }
 
-  async #fetch(engine: Engine, name: string, platform: string | undefined, own: string, signal: AbortSignal): Promise<ReadyImage> {
+  async #fetch(
+    engine: Engine,
+    name: string,
+    platform: string | undefined,
+    own: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
     const wanted = platform ?? own
     const look = async (): Promise<ReadyImage | undefined> => {
       const found = await findPulled(engine, name, signal)
@@ -121,7 +138,8 @@ export class DockerStore implements EngineStore {
     try {
       await this.#sharePull(engine, name, platform, signal)
     } catch (error) {
-      if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none')) throw error
+      if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
+        throw error
     }
     const pulled = await look()
     if (pulled === undefined) throw new Error('the image was removed during its pull')
@@ -149,7 +167,13 @@ export class DockerStore implements EngineStore {
    * Tasks that need the same image share one pull. The pull is cancelled when the last of them stops waiting.
    * @param ofTask The image as the task's spec names it. The leader knows it by that name.
    */
-  async #sharePull(engine: Engine, image: string, platform: string | undefined, signal: AbortSignal, ofTask = image): Promise<void> {
+  async #sharePull(
+    engine: Engine,
+    image: string,
+    platform: string | undefined,
+    signal: AbortSignal,
+    ofTask = image,
+  ): Promise<void> {
     const key = `${image} ${platform}`
     let shared = this.#pulls.get(key)
     if (shared === undefined) {
@@ -203,7 +227,12 @@ async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<
 }
 
 /** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
-async function findLocal(engine: Engine, { name, ids }: LocalImage, node: string | undefined, signal: AbortSignal): Promise<ReadyImage> {
+async function findLocal(
+  engine: Engine,
+  { name, ids }: LocalImage,
+  node: string | undefined,
+  signal: AbortSignal,
+): Promise<ReadyImage> {
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
   const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }

@@ -1,16 +1,16 @@
 /** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
-import { readFile } from 'node:fs/promises'
-import { isIP } from 'node:net'
 import { messageOf } from '../../base/errors.js'
 import { dnsAddressOf, type NamedContainer } from '../container-names.js'
 import type { Assigned, DriverHost } from '../driver.js'
 import type { ContainerPhase } from './container-unit.js'
 import type { Attachment } from './create-body.js'
-import { type EngineInfo, hidesBridges } from './engine-watch.js'
+import { type EngineInfo, whyBridgesHide } from './engine-watch.js'
+import { machineDns, planOptions, planServers } from './machine-dns.js'
 
 export interface Naming {
   readonly networks: readonly Attachment[]
   readonly dnsServers?: readonly string[]
+  readonly dnsOptions?: readonly string[] | undefined
 }
 
 export class Names {
@@ -28,12 +28,17 @@ export class Names {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }
-    const machine = await machineServers()
+    const machine = await machineDns()
+    const { servers = [], options = [] } = task.spec.container?.dns ?? {}
+    const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
     // Without the engine's resolver there must be no next server: musl asks all servers at once and takes the first answer.
-    const { next, forwardTo } = bridges[0].isShared ? { next: [], forwardTo: machine } : planServers(task, machine)
+    const { next, forwardTo } = bridges[0].isShared
+      ? { next: [], forwardTo: machine.servers }
+      : planServers(servers, isInternal, machine)
     const container = { service: task.service, bridges, forwardTo }
     try {
-      if (hidesBridges(info)) throw new Error('the bridges of Docker Desktop and of a rootless engine are out of reach')
+      const hidden = whyBridgesHide(info)
+      if (hidden !== undefined) throw new Error(hidden)
       await names.setContainer(task.id, container)
     } catch (cause) {
       await this.#set(task.id, undefined)
@@ -48,6 +53,8 @@ export class Names {
       // The engine would answer an alias itself, with this node's containers only, whether they are healthy or not.
       networks: networks.map((network) => (network.bridge === undefined ? network : { ...network, aliases: [] })),
       dnsServers: [dnsAddressOf(bridges[0]), ...next],
+      // A service's name must win over the machine's search domains. The engine's resolver sets the same option.
+      dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, machine),
     }
   }
 
@@ -81,25 +88,4 @@ export class Names {
     if (obstacle !== undefined) this.#host.logger.warn({}, `containers find each other by name only on this node: ${obstacle}`)
     this.#host.statusChanged()
   }
-}
-
-/**
- * Decides who answers other names. The container asks the `next` servers itself, also while the peer is down. It cannot reach a
- * server on the machine's loopback, such as systemd-resolved, so the node forwards to those.
- */
-function planServers({ spec }: Assigned, machine: readonly string[]): Record<'next' | 'forwardTo', readonly string[]> {
-  const own = spec.container?.dns?.servers ?? []
-  if (own.length > 0) return { next: own, forwardTo: [] }
-  const next = machine.filter((address) => isIP(address) === 4 && !address.startsWith('127.'))
-  const isInternal = spec.networks.every(({ engine }) => engine?.internal === true)
-  return { next, forwardTo: isInternal || next[0] === machine[0] ? [] : machine }
-}
-
-/** The servers that the engine would give to a container. Its API does not report them. */
-async function machineServers(): Promise<readonly string[]> {
-  const configured: unknown = await readFile('/etc/docker/daemon.json', 'utf8')
-    .then((text) => JSON.parse(text).dns)
-    .catch(() => undefined) // both files are optional
-  const system = (await readFile('/etc/resolv.conf', 'utf8').catch(() => '')).match(/(?<=^nameserver\s+)\S+/gm) ?? []
-  return (Array.isArray(configured) && configured.length > 0 ? configured.map(String) : system).filter((each) => isIP(each) !== 0)
 }

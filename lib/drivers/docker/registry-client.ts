@@ -64,7 +64,9 @@ export async function listVariants(reference: ImageReference, access: RegistryAc
   try {
     const { body } = await request('GET', reference.registry, manifestPath(reference), access)
     if (`sha256:${createHash('sha256').update(body).digest('hex')}` !== reference.digest) return []
-    return ((JSON.parse(body.toString()) as { manifests?: Variant[] }).manifests ?? []).filter(({ digest }) => digestForm.test(digest))
+    return ((JSON.parse(body.toString()) as { manifests?: Variant[] }).manifests ?? []).filter(({ digest }) =>
+      digestForm.test(digest),
+    )
   } catch {
     return [] // the engine's own pull then reports the reason
   }
@@ -109,7 +111,10 @@ async function authoritiesFor(registry: string): Promise<readonly string[]> {
 /** Asks anonymously first, and then answers the registry's challenge. */
 async function request(method: Method, registry: string, path: string, given: RegistryAccess): Promise<Reply> {
   // One context serves all requests, because parsing the authorities takes tens of milliseconds.
-  const access = { ...given, secureContext: createSecureContext({ ca: given.isInsecure ? [] : [...(await authoritiesFor(registry))] }) }
+  const access = {
+    ...given,
+    secureContext: createSecureContext({ ca: given.isInsecure ? [] : [...(await authoritiesFor(registry))] }),
+  }
   const host = registry === dockerHub ? 'registry-1.docker.io' : registry
   const first = await send(method, new URL(`https://${host}${path}`), undefined, access).catch((error: unknown) => {
     if (!access.isInsecure) throw error

@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { ExecOptions } from '../driver.js'
+import { withoutCapabilities } from './drop-capabilities.js'
 
 /**
  * Resolves with the exit code. The command gets a process group of its own, which is killed when the command exits or is aborted.
@@ -18,7 +19,8 @@ export async function execBeside(
   { signal, onOutput, input, terminal }: ExecOptions,
 ): Promise<number> {
   if (terminal !== undefined) throw execRefusal('only a container offers a terminal; run the command without one')
-  const child = spawn(file, args, { cwd, env, detached: true })
+  const wrapped = withoutCapabilities([file, ...args])
+  const child = spawn(wrapped?.file ?? file, wrapped?.args ?? args, { cwd, env, detached: true })
   await once(child, 'spawn').catch((error: unknown) => {
     throw execRefusal(`cannot run ${file}: ${messageOf(error)}`)
   })

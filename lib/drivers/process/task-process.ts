@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { deferred } from '../../base/deferred.js'
 import type { ReadyCommand } from './command.js'
+import { withoutCapabilities } from './drop-capabilities.js'
 import type { OutputPipe } from './output-pipes.js'
 import { exitStatusOf } from './proc-table.js'
 import { underReaper } from './reaper.js'
@@ -46,8 +47,10 @@ export async function startProcess(start: TaskStart): Promise<TaskProcess> {
   const reaped = underReaper(command, `${markVariable}=${mark}`)
   const outputs = pipes?.map(({ taskEnd }) => taskEnd) ?? (['pipe', 'pipe'] as const)
   try {
-    const child = spawn(reaped?.file ?? command.file, reaped?.args ?? command.args, {
-      ...(reaped === undefined && { argv0: command.name }),
+    // setpriv looks a name up as `readyCommand` has done, and keeps it as argv[0].
+    const wrapped = withoutCapabilities(reaped ? [reaped.file, ...reaped.args] : [command.name, ...command.args]) ?? reaped
+    const child = spawn(wrapped?.file ?? command.file, wrapped?.args ?? command.args, {
+      ...(wrapped === undefined && { argv0: command.name }),
       cwd: command.workingDir,
       env: reaped === undefined ? env : unmarked,
       detached: true, // its own session and process group, out of reach of the terminal's Ctrl-C

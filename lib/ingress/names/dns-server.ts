@@ -2,6 +2,7 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { on, once } from 'node:events'
 import { connect, isIPv6, type Socket } from 'node:net'
+import { deferred } from '../../base/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
 import type { Protocol } from '../../model/port.js'
 import type { Counters } from '../proxy/context.js'
@@ -16,10 +17,12 @@ export interface Zone {
   resolve(name: string, client: string): Resolution
 }
 
-/** Queries that wait for another server or for their container's start. Each may hold a socket. Further queries fail at once. */
+/** Queries that wait for another server or for their container's start. Each may hold a socket for each server. Further queries fail at once. */
 const waitingMax = 1_024
-/** Shared by all servers that are tried. The engine gives up on this server after 4 s. */
-const forwardMs = 3_900
+/** For all servers together. glibc and musl give up on this server after 5 s, and the engine after 4 s. */
+const forwardMs = 4_900
+/** The next server is asked after this much silence. Sooner, a slow first server would often lose to the second. */
+const nextServerMs = 1_300
 const idleMs = 10_000
 
 export class DnsServer {
@@ -83,14 +86,34 @@ export class DnsServer {
   }
 }
 
+/** Asks the servers in turn, and takes the first useful answer of any that was asked. */
 async function forward(query: Buffer, servers: readonly HostPort[], protocol: Protocol): Promise<Buffer | undefined> {
   const ask = protocol === 'udp' ? askUdp : askTcp
-  for (const server of servers) {
-    const reply = await ask(query, server, AbortSignal.timeout(Math.floor(forwardMs / servers.length))).catch(() => undefined)
-    const code = (reply?.[3] ?? codes.serverFailure) & 15
-    if (code !== codes.serverFailure && code !== codes.refused) return reply
+  const over = new AbortController()
+  const answered = deferred<Buffer | undefined>()
+  const deadline = setTimeout(() => answered.resolve(undefined), forwardMs)
+  let silence: NodeJS.Timeout | undefined
+  let [asked, failed] = [0, 0]
+  const askNext = (): void => {
+    const server = servers[asked++]
+    if (server === undefined || over.signal.aborted) return
+    clearTimeout(silence)
+    silence = setTimeout(askNext, Math.min(nextServerMs, forwardMs / servers.length))
+    void ask(query, server, over.signal)
+      .catch(() => undefined)
+      .then((reply) => {
+        const code = (reply?.[3] ?? codes.serverFailure) & 15
+        if (code !== codes.serverFailure && code !== codes.refused) answered.resolve(reply)
+        else if (++failed === servers.length) answered.resolve(undefined)
+        else askNext()
+      })
   }
-  return undefined
+  askNext()
+  const reply = await answered.promise
+  clearTimeout(deadline)
+  clearTimeout(silence)
+  over.abort()
+  return reply
 }
 
 /** A socket for each query keeps the source port unpredictable (RFC 5452). */

@@ -6,18 +6,12 @@ import type { Socket as UdpSocket } from 'node:dgram'
 import type { Server } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { hashText, mix } from '../../base/hash.js'
-import { dnsAddressOf, type NetworkBridge } from '../../drivers/container-names.js'
+import { dnsAddressOf, listenerPorts, type NetworkBridge } from '../../drivers/container-names.js'
 import { bindTcp, bindUdp, isTaken } from '../bind.js'
 import { claimRange, install } from './firewall.js'
 import type { Match, Rules } from './rules.js'
 
 export type Listener = Server | UdpSocket
-
-/**
- * Listeners lie above the ports of outgoing connections. A port follows from its match, because the kernel keeps sending a UDP
- * flow to the same port after the proxy has restarted.
- */
-const listenerPorts = { from: 61_000, count: 4_500 }
 
 export function keyOf(match: Match): string {
   return 'port' in match ? `${match.address}:${match.port}/${match.protocol}` : match.protocol
@@ -63,6 +57,7 @@ export class Redirects {
     for (const [key, { listener }] of this.#open) if (!kept.has(key) && this.#open.delete(key)) listener.close()
   }
 
+  /** A port follows from its match, because the kernel keeps sending a UDP flow to the same port after the proxy has restarted. */
   async #listen(match: Match): Promise<void> {
     const start = mix(hashText(keyOf(match)))
     for (let step = 0; ; step++) {

@@ -1,7 +1,7 @@
 /** Names for containers: keeps a virtual network on each bridge that a container of this node uses. */
 import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
-import type { NamedContainer, NetworkBridge } from '../../drivers/container-names.js'
+import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../proxy/context.js'
 import { Containers } from './containers.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
@@ -98,6 +98,7 @@ export class VirtualNetworks implements ProxyPart {
 
   /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
   #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
+    if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
     const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
     const found = resolveName(name, task ? { task, networks } : { networks }, this.#context.routes)

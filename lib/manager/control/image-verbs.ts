@@ -8,6 +8,7 @@ import type { Node } from '../../model/node.js'
 import { rank, type Task } from '../../model/task.js'
 import { invalid } from '../../model/validate.js'
 import type { View } from '../../store/view.js'
+import { checkHosts } from '../engines/check-hosts.js'
 import { checkLogin } from '../engines/check-login.js'
 import type { Engines } from '../engines/engines.js'
 import { credentialsFor, resolveImage } from '../engines/pin-image.js'
@@ -52,6 +53,7 @@ export function imageVerbs(
     'builds.feed': ({ node, ...params }, head) => engines.ask(node, 'feedBuild', params, head.deadlineMs, head.signal),
     'builds.read': ({ node, ...params }, head) => engines.ask(node, 'readBuild', params, head.deadlineMs, head.signal),
     'builds.end': ({ node, ...params }, head) => engines.ask(node, 'endBuild', params, head.deadlineMs),
+    'hosts.check': ({ ref }, head) => checkHosts(world, ref, head),
     'registries.login': async ({ registry, ...credentials }, head) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials

@@ -25,7 +25,12 @@ export function unprovenDigests(holdings: Holdings): readonly string[] {
 
 /** The holdings without the digests that the registry does not have. */
 export function withoutDigests(holdings: Holdings, unknown: readonly string[]): Holdings {
-  return new Map([...holdings].map(([node, { digest, ...held }]) => [node, digest === undefined || unknown.includes(digest) ? held : { ...held, digest }]))
+  return new Map(
+    [...holdings].map(([node, { digest, ...held }]) => [
+      node,
+      digest === undefined || unknown.includes(digest) ? held : { ...held, digest },
+    ]),
+  )
 }
 
 function isUnproven({ id, digest, isUnproven = false }: EngineCalls['findImage'][1]): boolean {

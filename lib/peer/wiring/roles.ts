@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Agent } from '../../agent/index.js'
 import { deferred } from '../../base/deferred.js'
 import type { Coordinator } from '../../coordination/index.js'
+import { driverDirOf } from '../../drivers/driver-dir.js'
 import type { AppEvents } from '../app-events.js'
 import { forgetManagersData } from '../directory/remove-manager-data.js'
 import { shared } from '../directory/shared-storage.js'
@@ -98,13 +99,14 @@ export async function startAgent(peer: PeerState, caller: OwnCaller, fail: (erro
   })
   peer.finder = finder
   const registered = deferred()
-  for (const { store } of peer.options.drivers) store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name))
+  for (const { store } of peer.options.drivers)
+    store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name))
   peer.agent = new Agent({
     node: peer.id,
     description: async () => describeNode(peer.options.drivers),
     address: () => peer.known().address,
     drivers: peer.options.drivers,
-    driverDir: (name) => peer.dir && join(peer.dir.path, 'tasks', `driver-${name}`),
+    driverDir: (name) => peer.dir && driverDirOf(peer.dir.path, name),
     storage: shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,

@@ -32,7 +32,8 @@ export async function buildImage(job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
   const entries = await job.context.entries()
   const file = entries.find(({ path }) => path === settings.dockerfile)
-  if (file === undefined || file.sizeBytes > dockerfileBytesMax) throw new Error('the Dockerfile is missing, or larger than 16 MiB')
+  if (file === undefined || file.sizeBytes > dockerfileBytesMax)
+    throw new Error('the Dockerfile is missing, or larger than 16 MiB')
   const dockerfile = await withFrontend(job, await text(Readable.from(file.content())))
   const facts = readDockerfile(dockerfile, settings.args)
   if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
@@ -97,7 +98,12 @@ async function buildClassic(job: BuildJob, facts: DockerfileFacts): Promise<void
   const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
   // The engine's answer carries the failure, if the file is closed under a cancelled upload.
   const file = Readable.from(job.context.archive()).on('error', () => undefined)
-  for await (const { stream, status, id, aux } of eventsOf(engine, '/build', { query, headers: loginsHeader(logins), file, signal })) {
+  for await (const { stream, status, id, aux } of eventsOf(engine, '/build', {
+    query,
+    headers: loginsHeader(logins),
+    file,
+    signal,
+  })) {
     job.print(stream ?? (id === undefined ? (status ?? '') : ''))
     if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
   }

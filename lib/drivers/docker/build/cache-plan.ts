@@ -33,7 +33,11 @@ export const cacheBytesMax = 5 * 1024 ** 3
 const generationsMax = 32
 
 /** @param records The whole cache. Records that no build of skein created are never removed. */
-export function planCache(earlier: readonly Generation[], build: Omit<Generation, 'records'>, records: readonly CacheRecord[]): CachePlan {
+export function planCache(
+  earlier: readonly Generation[],
+  build: Omit<Generation, 'records'>,
+  records: readonly CacheRecord[],
+): CachePlan {
   const byId = new Map(records.map((record) => [record.ID, record]))
   const known = new Set(earlier.flatMap((each) => each.records))
   const isSince = (time: string | null | undefined): boolean => Date.parse(time ?? '') >= build.startedAtMs

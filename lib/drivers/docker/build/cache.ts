@@ -1,19 +1,21 @@
 /** Bounds what skein's builds leave in the engine. Its list lies in the peer's directory, so it outlasts a restart. */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { join } from 'node:path'
 import { limited } from '../../../base/limited.js'
 import { type Engine, ignoring } from '../engine.js'
 import { namesOf } from '../image-marks.js'
 import { inspectImage } from '../image-requests.js'
 import { type CacheRecord, type Generation, planCache } from './cache-plan.js'
 
+const fileName = 'builds.json'
+
 export class BuildCache {
-  readonly #file: () => string | undefined
+  readonly #dir: () => string | undefined
   readonly #inTurn = limited(1)
   #generations: readonly Generation[] | undefined
 
-  constructor(file: () => string | undefined) {
-    this.#file = file
+  constructor(dir: () => string | undefined) {
+    this.#dir = dir
   }
 
   /** Notes what a build added, also a failed build, and removes what that build has superseded. */
@@ -33,18 +35,20 @@ export class BuildCache {
   }
 
   async #load(): Promise<readonly Generation[]> {
+    const dir = this.#dir()
     try {
-      return JSON.parse(await readFile(this.#file() ?? '', 'utf8')) as Generation[]
+      return dir === undefined ? [] : (JSON.parse(await readFile(join(dir, fileName), 'utf8')) as Generation[])
     } catch {
-      return [] // nothing was built yet, or the peer has no directory
+      return [] // nothing was built yet
     }
   }
 
   async #save(generations: readonly Generation[]): Promise<void> {
     this.#generations = generations
-    const file = this.#file()
-    if (file === undefined) return
-    await mkdir(dirname(file), { recursive: true, mode: 0o700 })
+    const dir = this.#dir()
+    if (dir === undefined) return
+    const file = join(dir, fileName)
+    await mkdir(dir, { recursive: true, mode: 0o700 })
     await writeFile(`${file}.new`, JSON.stringify(generations))
     await rename(`${file}.new`, file)
   }

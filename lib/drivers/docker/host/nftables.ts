@@ -1,0 +1,46 @@
+/**
+ * Finds the chains of a host's own firewall that may drop what containers send. An accept in skein's chain does not end a
+ * packet's walk through other tables: nft(8), "Verdict statement". Pure.
+ */
+import { listenerPorts } from '../../container-names.js'
+
+export interface Suspects {
+  /** Each as `FAMILY TABLE CHAIN`. */
+  readonly chains: readonly string[]
+  /** The text of their tables. While it stays the same, so does the result of a probe. */
+  readonly rules: string
+}
+
+/** @param ruleset The output of `nft list ruleset`. */
+export function findSuspects(ruleset: string, hook: 'input' | 'forward'): Suspects {
+  const found = [...ruleset.matchAll(/^table ((?:ip|inet) [-\w.]+) \{.*?^\}/gms)].flatMap(([rules, table]) =>
+    [...rules.matchAll(/^\tchain ([-\w.]+) \{.*?^\t\}/gms)].flatMap(([text, chain]) => {
+      const name = `${table} ${chain}`
+      // In the chains of iptables, the rules of skein and of the engine come first.
+      if (!text.includes(`hook ${hook} `) || name === `ip filter ${hook.toUpperCase()}`) return []
+      const mayDrop = /\b(?:drop|reject)\b/.test(/\b(?:jump|goto)\b/.test(text) ? rules : text)
+      return mayDrop ? [{ name, rules, isClosed: text.includes('policy drop') }] : []
+    }),
+  )
+  found.sort((a, b) => Number(b.isClosed) - Number(a.isClosed))
+  return { chains: found.map(({ name }) => name), rules: found.map(({ rules }) => rules).join('\n') }
+}
+
+const [first, last] = [listenerPorts.from, listenerPorts.from + listenerPorts.count - 1]
+
+/** The commands that admit what skein redirects to its listeners, and nothing else. */
+export function inputRemedy({ chains }: Suspects): string {
+  if (chains.length === 0) return `iptables -I INPUT -m conntrack --ctstate DNAT -j ACCEPT`
+  const commands = chains.map((chain) =>
+    chain.startsWith('inet firewalld ')
+      ? `firewall-cmd --add-port=${first}-${last}/tcp --add-port=${first}-${last}/udp`
+      : `nft insert rule ${chain} ct status dnat th dport ${first}-${last} accept`,
+  )
+  return [...new Set(commands)].join('; ')
+}
+
+/** The commands that let containers reach other machines. Undefined if no chain is in their way. */
+export function forwardRemedy({ chains }: Suspects): string | undefined {
+  const rules = ['iifname docker0', `iifname '"br-*"'`, 'ct state established,related']
+  return chains.flatMap((chain) => rules.map((rule) => `nft insert rule ${chain} ${rule} accept`)).join('; ') || undefined
+}

@@ -1,0 +1,74 @@
+/** Works out a container's DNS settings from those of the machine. The engine's API does not report them. */
+import { readFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
+
+export interface MachineDns {
+  readonly servers: readonly string[]
+  /** The servers behind systemd-resolved, if the machine asks only its stub. Otherwise the same as `servers`. */
+  readonly upstream: readonly string[]
+  readonly options: readonly string[]
+}
+
+const stubAddress = '127.0.0.53'
+
+export async function machineDns(): Promise<MachineDns> {
+  const files = ['/etc/docker/daemon.json', '/etc/resolv.conf', '/run/systemd/resolve/resolv.conf']
+  // Each file is optional.
+  const [daemon = '', system = '', resolved = ''] = await Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')))
+  return readMachineDns(daemon, system, resolved)
+}
+
+/** Takes the texts of the three files. Pure. */
+export function readMachineDns(daemon: string, system: string, resolved: string): MachineDns {
+  const linesOf = (text: string, key: string): readonly string[][] =>
+    text.split('\n').flatMap((line) => {
+      const [first, ...words] = line
+        .replace(/[#;].*/, '')
+        .trim()
+        .split(/\s+/)
+      return first === key ? [words] : []
+    })
+  const serversIn = (text: string): readonly string[] => linesOf(text, 'nameserver').flatMap((words) => words.slice(0, 1))
+  const servers = (listIn(daemon, 'dns') ?? serversIn(system)).filter((each) => isIP(each) !== 0)
+  const isStub = servers.length === 1 && servers[0] === stubAddress
+  return {
+    servers,
+    upstream: isStub ? serversIn(resolved) : servers,
+    options: listIn(daemon, 'dns-opts') ?? linesOf(system, 'options').flat(),
+  }
+}
+
+function listIn(daemon: string, key: string): readonly string[] | undefined {
+  try {
+    const list: unknown = JSON.parse(daemon)[key]
+    return Array.isArray(list) && list.length > 0 ? list.map(String) : undefined
+  } catch {
+    return undefined // the file is missing
+  }
+}
+
+/**
+ * Decides who answers other names. The container asks the `next` servers itself, also while the peer is down. It cannot reach a
+ * server on the machine's loopback, such as systemd-resolved, so the node forwards to those. Pure.
+ */
+export function planServers(
+  own: readonly string[],
+  isInternal: boolean,
+  { servers, upstream }: MachineDns,
+): Record<'next' | 'forwardTo', readonly string[]> {
+  if (own.length > 0) return { next: own, forwardTo: [] }
+  const next = upstream.filter((address) => isIP(address) === 4 && !address.startsWith('127.'))
+  return { next, forwardTo: isInternal || next[0] === servers[0] ? [] : servers }
+}
+
+/**
+ * With any `ndots` option, the engine's resolver keeps names without a dot to itself, and so hides every service. Returns the
+ * options that replace such a list, or undefined if the list may stay. Pure.
+ */
+export function planOptions(own: readonly string[], machine: MachineDns): readonly string[] | undefined {
+  const given = (own.length > 0 ? own : machine.options).flatMap((option) => option.split(/\s+/))
+  const kept = given.filter((option) => !option.startsWith('ndots'))
+  if (kept.length === given.length) return undefined
+  // For an empty list the engine takes the machine's. Two attempts are the default of glibc and musl.
+  return kept.length > 0 ? kept : ['attempts:2']
+}

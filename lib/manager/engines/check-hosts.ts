@@ -1,0 +1,33 @@
+/** Has the nodes with an engine check their hosts. */
+import type { CallHead } from '../../api/control.js'
+import type { HostReport } from '../../api/image-types.js'
+import { messageOf } from '../../base/errors.js'
+import { uncheckedHost } from '../../drivers/engine-store.js'
+import { resolveNode } from '../../store/queries.js'
+import type { ControlWorld } from '../control/world.js'
+
+/** The rest of a call's deadline is left for the answer. */
+const shareOfDeadline = 0.8
+
+export async function checkHosts(
+  { store, engines }: ControlWorld,
+  ref: string | undefined,
+  head: CallHead,
+): Promise<readonly HostReport[]> {
+  const view = store.view()
+  const nodes = (ref === undefined ? [...view.nodes()] : [resolveNode(view, ref)]).filter(
+    ({ state, description }) => state === 'ready' && description?.drivers.includes('docker'),
+  )
+  nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+  return await Promise.all(
+    nodes.map(async ({ id, name, description }) => {
+      const problems = await engines
+        .ask(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
+        .catch((error: unknown) => {
+          const isOlder = (description?.software?.level ?? 1) < 5
+          return uncheckedHost(isOlder ? 'its release has no such check' : messageOf(error), isOlder ? 'upgrade it' : 'ask again')
+        })
+      return { node: id, nodeName: name, problems }
+    }),
+  )
+}
