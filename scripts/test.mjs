@@ -69,7 +69,11 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
   if (asked.length === 0)
     jobs.splice(longest.length, 0, ...checks.map((each) => ({ kind: 'computes', run: () => check(...each) })))
   const again = values.engine === undefined ? [] : files.filter((file) => onEachEngine.includes(nameOf(file)))
-  jobs.splice(Math.min(alone.length, longest.length), 0, ...again.map((file) => testJob([file], undefined, resolve(values.engine))))
+  jobs.splice(
+    Math.min(alone.length, longest.length),
+    0,
+    ...again.map((file) => testJob([file], undefined, resolve(values.engine))),
+  )
   const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
   jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
   await runInLanes(jobs, processors, ending.signal)

@@ -91,7 +91,13 @@ export const longest = [
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
-export const onEachEngine = ['system/builds', 'system/image-pins', 'system/images', 'system/names-containers', 'system/names-hosts']
+export const onEachEngine = [
+  'system/builds',
+  'system/image-pins',
+  'system/images',
+  'system/names-containers',
+  'system/names-hosts',
+]
 
 export const suites = ['all', 'quick', ...Object.keys(separate)]
 

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { markOf, namesToDelete } from '../../lib/drivers/docker/image-marks.js'
+import { isForeign, KeepList, markOf, namesToDelete, noteOf, variantName } from '../../lib/drivers/docker/image-marks.js'
 import { PullProgress } from '../../lib/drivers/docker/image-pull.js'
-import { choosePin } from '../../lib/manager/engines/choose-pin.js'
+import { choosePin, digestOfTag, isHomemade, unprovenDigests, withoutDigests } from '../../lib/manager/engines/choose-pin.js'
 import { canonicalImage, parseImage, parseRegistry, readImage } from '../../lib/model/image.js'
 
 const digest = `sha256:${'a'.repeat(64)}`
@@ -26,7 +26,9 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
   t.same(choosePin('x', { type: 'found', digest: 'new' }, pulled), { image: 'x@new' })
   t.same(choosePin('x', away, pulled), { image: 'x@old' })
   t.same(choosePin('x', away, pulled, { image: 'x@old' }), { image: 'x@old' })
-  t.equal(choosePin('x', away, pulled, { image: 'x@new' }), undefined, 'no downgrade')
+  t.same(choosePin('x', away, pulled, { image: `x@${digest}` }), { image: `x@${digest}` }, 'no downgrade')
+  t.equal(choosePin('x', { type: 'missing', why: '' }, pulled, { image: `x@${digest}` }), undefined, 'the tag was deleted')
+  t.same(choosePin('x', away, new Map(), {}, digest), { image: `x@${digest}` }, 'another service has the tag')
   t.equal(choosePin('x', away, new Map([['a', {}]])), undefined)
   const local = choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, b: {} })))
   t.same(local?.localImage?.ids, { a: 'i', b: '' })
@@ -49,4 +51,37 @@ t.test('a download that starts over is no progress', async (t) => {
   const take = (current: number) => progress.take({ id: 'a', status: 'Downloading', progressDetail: { current, total: 5e6 } })
   t.same([2e6, 1e6, 3e6].map(take), [true, false, true])
   t.match(progress.words, '3.0 of 5.0 MB')
+})
+
+t.test('a digest that may be that of a local build counts only if the registry has it', async (t) => {
+  const holdings = new Map(
+    Object.entries({ containerd: { id: 'i', digest: 'i' }, podman: { id: 'j', digest: 'k', isUnproven: true }, empty: {} }),
+  )
+  t.same(unprovenDigests(new Map([...holdings, ['classic', { id: 'l', digest: 'm' }]])), ['i', 'k'])
+  t.same(
+    [['i'], ['i', 'k']].map((unknown) => isHomemade(withoutDigests(holdings, unknown))),
+    [false, true],
+  )
+  t.ok(choosePin('x', { type: 'unreachable', why: '' }, holdings)?.localImage, 'without an answer, the engine’s image runs')
+  t.equal(digestOfTag('nginx', [undefined, 'nginx', `nginx:1@${digest}`, `docker.io/library/nginx:latest@${digest}`]), digest)
+  t.equal(digestOfTag('nginx', [`nginx:1@${digest}`]), undefined)
+})
+
+t.test('an image is kept for its id, its digest under any name, a variant, or its tag', async (t) => {
+  const keep = new KeepList([`a:1@${digest}`, 'sha256:local', 'built'])
+  const reason = (Id: string, ...RepoTags: string[]) => keep.reasonFor({ Id, RepoTags })
+  t.equal(reason('sha256:local'), 'id')
+  t.equal(reason(digest, 'b:1'), 'digest')
+  t.equal(reason('other', variantName('ours', `docker.io/library/a@${digest}`, 'linux/386')), 'digest')
+  t.equal(reason('other', variantName('ours', `b@${digest}`, 'linux/386'), 'a:1'), undefined)
+  t.equal(reason('other', 'built:latest'), 'tag')
+  t.ok(isForeign({ Id: 'id', RepoTags: ['mine:1', noteOf('ours', 'held', 'id')] }), 'a hold leaves an image the user’s')
+})
+
+t.test("seconds of unpacking in containerd's store are progress, but no bytes", async (t) => {
+  const progress = new PullProgress()
+  progress.take({ id: 'a', status: 'Downloading', progressDetail: { current: 1e6, total: 5e6 } })
+  t.ok(progress.take({ id: 'a', status: 'Extracting', progressDetail: { current: 1, units: 's' } }))
+  progress.take({ id: 'a', status: 'Pull complete' })
+  t.equal(progress.words, '5.0 of 5.0 MB downloaded, 5.0 MB unpacked')
 })

@@ -157,6 +157,7 @@ export interface ImageOptions {
   readonly files?: Readonly<Record<string, string>>
   /** Dockerfile instructions, such as `CMD ["sleep", "1000"]`. */
   readonly changes?: readonly string[]
+  readonly platform?: string
 }
 
 export class TestEngine {
@@ -182,7 +183,9 @@ export class TestEngine {
     const places = [`--data-root=${dir}/data`, `--exec-root=${dir}/exec`, `--pidfile=${dir}/pid`, `--host=unix://${this.socket}`]
     const flags = ['--insecure-registry=10.99.0.0/24', '--exec-opt=native.cgroupdriver=cgroupfs', ...this.#flags]
     for (const file of ['pid', 'exec/containerd/containerd.pid']) rmSync(join(dir, file), { force: true })
-    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...places, ...flags], () => this.docker.ping())
+    this.#process = await serve(this.machine, dir, [process.env.SKEIN_TEST_DOCKERD ?? 'dockerd', ...places, ...flags], () =>
+      this.docker.ping(),
+    )
   }
 
   /** Containers keep running after SIGKILL. SIGTERM stops them. */
@@ -202,7 +205,7 @@ export class TestEngine {
   }
 
   /** Imports an image with all of busybox's commands. */
-  async importBusybox(name = 'busybox:latest', { files = {}, changes = [] }: ImageOptions = {}): Promise<void> {
+  async importBusybox(name = 'busybox:latest', { files = {}, changes = [], platform = '' }: ImageOptions = {}): Promise<void> {
     const root = newDir()
     const place = (path: string): string => {
       mkdirSync(dirname(join(root, path)), { recursive: true })
@@ -217,6 +220,7 @@ export class TestEngine {
     const query = new URLSearchParams([
       ['fromSrc', '-'],
       ['repo', name],
+      ['platform', platform],
       ...['CMD ["sh"]', ...changes].map((change): [string, string] => ['changes', change]),
     ])
     const file = spawn('tar', ['-C', root, '-c', '.']).stdout

@@ -1,8 +1,12 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import fc from 'fast-check'
 import t from 'tap'
+import { ContextFile } from '../../lib/drivers/docker/build/context-file.js'
 import { openContext } from '../../lib/images/index.js'
+import { archiveEnd, headerOf, paddingOf } from '../../lib/images/tar.js'
 
 t.test('tar reads the context, without what .dockerignore excludes', async (t) => {
   const long = 'n'.repeat(150)
@@ -24,4 +28,29 @@ t.test('tar reads the context, without what .dockerignore excludes', async (t) =
   t.equal(execFileSync('tar', ['-xOf', '-', `src/${long}`], { input }).length, 600_001)
   await t.rejects(openContext({ context: join(context, 'none') }), /is not a directory/)
   await t.rejects(openContext({ context: join(context, 'src') }), /Dockerfile does not exist/)
+})
+
+t.test('the building node reads any name and content back, and refuses a damaged archive cleanly', async (t) => {
+  const names = fc.string({ unit: fc.constantFrom('a', ' ', '=', '\n', '\xe9'), minLength: 1, maxLength: 200, size: 'max' })
+  const property = fc.asyncProperty(
+    names,
+    fc.uint8Array({ maxLength: 1_100 }),
+    fc.nat(),
+    fc.nat(255),
+    async (name, data, at, byte) => {
+      const entry = { path: `dir/${name}`, type: 'file', mode: 0o640, sizeBytes: data.length, modifiedMs: 0 } as const
+      const archive = Buffer.concat([headerOf(entry), data, paddingOf(data.length), archiveEnd])
+      const whole = await ContextFile.of(Readable.from([archive]))
+      const [parent, file] = await whole.entries()
+      const content = await buffer(Readable.from(file?.content() ?? [])).finally(() => whole.close())
+      archive[at % archive.length] = byte
+      const damaged = await ContextFile.of(Readable.from([archive]))
+      const isClean = await damaged
+        .entries()
+        .then(Array.isArray, (error: Error) => error.message.includes('not a whole tar archive'))
+      await damaged.close()
+      return parent?.path === 'dir' && file?.path === entry.path && content.equals(data) && isClean
+    },
+  )
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 200 }))
 })

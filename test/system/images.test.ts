@@ -179,7 +179,7 @@ t.test('bad input ends with its reason', async (t) => {
   await t.rejects(services.create(specOf('missing', { image: `${app}x` }), { wait: true }), /on (one|two).*not found in 10\.99/)
   await services.remove('missing')
   await t.rejects(services.create(specOf('upper', { image: 'Upper' })), { code: 'ERR_SKEIN_INVALID_SPEC' })
-  await t.rejects(build('broken', '', 'FROM base:1\nRUN exit 7'), /building broken on one.*non-zero code: 7/)
+  await t.rejects(build('broken', '', 'FROM base:1\nRUN exit 7'), /building broken on one.*exit code: 7/)
   await t.rejects(build('broken', '', 'NONSENSE'), /unknown instruction/i)
   t.match(await rejection(specOf('alien', { image: 'base:1', container: { platform: 'linux/s390x' } })), /wrong platform/)
   const mounts = [

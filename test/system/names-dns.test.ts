@@ -47,6 +47,20 @@ t.test('a real resolver accepts answers, empty answers, forwarded answers and tr
   await t.rejects(resolver.resolve4('lost.test'), { code: 'ESERVFAIL' })
 })
 
+t.test('a slow server is still heard after the next ones were asked', async (t) => {
+  const sockets = [createSocket('udp4'), createSocket('udp4'), createSocket('udp4')] as const
+  t.teardown(() => sockets.map((socket) => socket.close()))
+  await Promise.all(sockets.map((socket) => once(socket.bind(0, host), 'listening')))
+  const slow = await serve(() => ({ forwardTo: sockets.map((socket) => ({ host, port: socket.address().port })) }))
+  const client = createSocket('udp4')
+  t.teardown(() => client.close())
+  client.send(query, slow.port, host)
+  const [[bytes, from]] = await Promise.all([once(sockets[0], 'message'), once(sockets[1], 'message')])
+  const asked = readQuery(bytes)
+  sockets[0].send(asked ? answer(asked, { addresses: ['10.9.9.9'], ttlSeconds: 1 }, 'udp') : '', from.port, host)
+  t.has(dns.decode((await once(client, 'message'))[0]), { answers: [{ data: '10.9.9.9' }] })
+})
+
 t.test('malformed packets are dropped and counted', async (t) => {
   const bad = {
     empty: Buffer.alloc(0),

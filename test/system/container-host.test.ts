@@ -1,0 +1,84 @@
+/** The shipped unit files, on a host with an engine. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { enterLab, eventually } from '../support/engine.js'
+import { cliOf, containersOf, runIn } from '../support/engine-cli.js'
+import { accounts, UnitRunner } from '../support/unit-runner.js'
+
+const lab = await enterLab()
+const root = fileURLToPath(new URL('../../..', import.meta.url))
+const dir = lab.dir()
+// The unit's user may be unable to enter the directories of the repository and of Node.
+chmodSync(dir, 0o755)
+mkdirSync(`${dir}/repository`)
+execFileSync('mount', ['--rbind', root, `${dir}/repository`])
+writeFileSync(`${dir}/node`, '')
+execFileSync('mount', ['--bind', process.execPath, `${dir}/node`])
+writeFileSync(`${dir}/skein`, `#!/bin/sh\nexec ${dir}/node ${dir}/repository/dist/npm/cli.js "$@"\n`, { mode: 0o755 })
+mkdirSync(`${dir}/state`)
+mkdirSync(`${dir}/work`)
+execFileSync('mount', ['-t', 'overlay', '-o', `lowerdir=/var/lib,upperdir=${dir}/state,workdir=${dir}/work`, 'state', '/var/lib'])
+const engine = await lab.startEngine({ flags: ['--host=unix:///run/docker.sock', `--group=${accounts.docker}`] })
+await engine.importBusybox()
+const skein = cliOf('/var/lib/skein')
+
+async function start(name: string): Promise<UnitRunner> {
+  const unit = new UnitRunner(`${root}/docs/${name}`, `${dir}:/usr/sbin:/usr/bin:/sbin:/bin`)
+  unit.start()
+  await eventually('the peer is ready', async () => / ready /.test((await skein('node ls')).text))
+  return unit
+}
+
+const skip = spawnSync('systemd-analyze', ['--version']).status !== 0 && 'not installed: systemd-analyze'
+t.test('systemd accepts both units', { skip }, async (t) => {
+  for (const name of ['skein.service', 'skein-containers.service']) {
+    copyFileSync(`${root}/docs/${name}`, `${dir}/${name}`)
+    t.match(spawnSync('systemd-analyze', ['verify', `${dir}/${name}`], { encoding: 'utf8' }), { status: 0, stderr: /^$/ }, name)
+  }
+})
+
+t.test('under the unit for processes, the missing rights are named with their lines', async (t) => {
+  const unit = await start('skein.service')
+  t.teardown(() => unit.stop())
+  t.match((await skein('node ls --wide')).text, 'refuses this user; add the user to the group docker')
+  t.match(await skein('doctor --host'), {
+    code: 1,
+    text: /○ rights .*SupplementaryGroups=docker.*\n○ rights .*AmbientCapabilities=CAP_NET_ADMIN CAP_NET_BIND_SERVICE/,
+  })
+})
+
+t.test('under the unit for containers', async (t) => {
+  const unit = await start('skein-containers.service')
+  t.teardown(() => unit.stop())
+
+  await t.test('containers, names, secrets and port 80 work', async (t) => {
+    t.ok(unit.words('After').includes('docker.service'))
+    t.match(await skein('doctor --host'), { code: 0 })
+    writeFileSync(`${dir}/secret`, 'hello')
+    const web = { image: 'busybox', command: 'httpd -f -h /run/secrets', stop_signal: 'SIGKILL', secrets: ['word'] }
+    const file = { services: { web: { ...web, ports: ['80:80'] }, app: web }, secrets: { word: { file: 'secret' } } }
+    writeFileSync(`${dir}/stack.json`, JSON.stringify(file))
+    t.match(await skein(`stack deploy -c ${dir}/stack.json a`), { code: 0 })
+    t.equal(await (await fetch('http://127.0.0.1/word', { headers: { connection: 'close' } })).text(), 'hello')
+    t.equal(await runIn(engine, 'a_app', 'wget -qO- http://web/word'), 'hello')
+  })
+
+  await t.test('a process task, and a command beside it, have no capability', async (t) => {
+    const none = /CapInh:\s0+\nCapPrm:\s0+\nCapEff:\s0+\nCapBnd:.*\nCapAmb:\s0+\n/
+    t.match(await skein('service create --name plain -- sleep 1000'), { code: 0 })
+    const pid = execFileSync('busybox', ['pidof', 'sleep'], { encoding: 'utf8' }).trim()
+    t.equal(execFileSync('cat', [`/proc/${pid}/cmdline`], { encoding: 'utf8' }), 'sleep\x001000\0')
+    t.match(execFileSync('cat', [`/proc/${pid}/status`], { encoding: 'utf8' }), none)
+    t.match((await skein('task exec plain -- cat /proc/self/status')).text, none)
+  })
+
+  await t.test('a crash ends the self-fencing containers, and no others', async (t) => {
+    const create = 'service create --name fenced --self-fence-after 30s --stop-grace-period 0s --image busybox -- sleep 1000'
+    t.match(await skein(create), { code: 0 })
+    await unit.crash()
+    t.same([(await containersOf(engine, 'fenced')).length, (await containersOf(engine, 'a_web')).length], [0, 1])
+    t.match(await skein('fence'), { code: 0, text: /removed: 0/ })
+  })
+})
