@@ -36,6 +36,7 @@ export class Session implements AsyncDisposable {
   readonly #stopping = new AbortController()
   readonly #cancelTimer: () => void
   readonly #forgetSignals: () => void
+  #repair: Promise<void> | undefined
   #connected: Promise<Cluster & AsyncDisposable> | undefined
 
   constructor(world: CliWorld, options: SharedOptions) {
@@ -106,13 +107,26 @@ export class Session implements AsyncDisposable {
   /** Awaits the work. After an abort, rejects with the abort reason within `stopGraceMs`, even if the work ignores the signal. */
   async untilStopped<T>(work: Promise<T>): Promise<T> {
     const stopped = deferred<never>()
-    this.signal.addEventListener('abort', () => this.world.clock.after(stopGraceMs, () => stopped.reject(this.signal.reason)), {
-      once: true,
-    })
+    const giveUpSoon = (): void =>
+      void this.world.clock.after(stopGraceMs, () => {
+        if (this.#repair === undefined) stopped.reject(this.signal.reason)
+        else void this.#repair.then(giveUpSoon, giveUpSoon)
+      })
+    this.signal.addEventListener('abort', giveUpSoon, { once: true })
     try {
       return await Promise.race([work, stopped.promise])
     } catch (error) {
       throw this.signal.aborted && !(error instanceof FailureInJson) ? this.signal.reason : error
+    }
+  }
+
+  /** Runs work that must not be left half done. Only a second signal ends the command before it. */
+  async repairing(work: () => Promise<void>): Promise<void> {
+    this.#repair = work()
+    try {
+      await this.#repair
+    } finally {
+      this.#repair = undefined
     }
   }
 

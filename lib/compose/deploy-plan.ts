@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceMode } from '../model/mode.js'
+import { resolveDependency } from '../model/order.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ServiceSpec } from '../model/service.js'
 import { stackLabel } from '../model/stack-label.js'
@@ -43,13 +44,19 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
     const spec = existing === undefined ? given : keepingUnsaid(existing.spec, given)
     if (existing === undefined) create.push(spec)
     else if (!belongsTo(existing, desired.name)) taken.push(existing)
-    else if (isDeepStrictEqual(resolveServiceSpec(existing.spec).resolved, resolveServiceSpec(spec).resolved))
-      unchanged.push(existing)
+    else if (isDeepStrictEqual(meaningOf(existing.spec), meaningOf(spec))) unchanged.push(existing)
     else update.push({ current: existing, spec })
   }
   const names = new Set([...desired.services.map(({ name }) => name), ...(desired.leftOut ?? [])])
   const orphans = current.filter((service) => belongsTo(service, desired.name) && !names.has(service.name))
   return { create, update, unchanged, remove: prune ? orphans : [], taken }
+}
+
+/** A resolved spec holds neither the policies of a service nor what it waits for. */
+function meaningOf(spec: ServiceSpec): readonly unknown[] {
+  const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy } = spec
+  const dependencies = dependsOn.map(resolveDependency).sort((a, b) => (a.service < b.service ? -1 : 1))
+  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy]
 }
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */

@@ -12,7 +12,7 @@ export interface Claims {
   readonly published: readonly PortClaim[]
   /** The ports that its tasks bind on their nodes. */
   readonly bound: readonly PortClaim[]
-  /** The named volumes to which its tasks write. */
+  /** The named volumes and the data directories to which its tasks write. */
   readonly volumes: readonly string[]
 }
 
@@ -23,7 +23,10 @@ export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Cl
     routes: (resolved.routes ?? []).map(({ host, path }) => host + path),
     published: ingressClaims(ports === undefined ? resolved : { ports }),
     bound: claimsOfTask(resolved.task),
-    volumes: (resolved.task.mounts ?? []).flatMap((mount) => (mount.type === 'volume' && !mount.readOnly && mount.source) || []),
+    volumes: (resolved.task.mounts ?? []).flatMap((mount) => {
+      const holdsData = mount.type === 'volume' || (mount.type === 'bind' && mount.createSource)
+      return (holdsData && !mount.readOnly && mount.source) || []
+    }),
   }
 }
 

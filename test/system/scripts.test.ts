@@ -126,6 +126,18 @@ await t.test('a stack names the outcome of each service, and the worst decides t
   })
 })
 
+await t.test('a deploy that only scales one service resumes no rollout of another', async (t) => {
+  const pausing = { ...deploy, update_config: { monitor: '100ms', failure_action: 'pause' } }
+  await stack('deploy', 'q', { a: { ...good, deploy: pausing }, b: good })
+  const a = { ...broken, deploy: pausing }
+  t.equal((await stack('deploy', 'q', { a, b: good })).code, 4)
+  const { specVersion } = await services.get('q_a')
+  t.equal((await stack('deploy', 'q', { a, b: { ...good, deploy: { ...deploy, replicas: 2 } } })).code, 4)
+  t.has(await services.get('q_a'), { specVersion })
+  const patient = { ...a, deploy: { ...pausing, update_config: { monitor: '1s', failure_action: 'pause' } } }
+  t.match(await stack('deploy --detach', 'q', { a: patient, b: good }), { updated: ['q_a'] }, 'a changed policy is a change')
+})
+
 await t.test('nothing is pruned, and no route moves, before the successor works', async (t) => {
   const route = { 'x-skein-routes': ['shop.test'] }
   const holders = async () =>
@@ -135,7 +147,12 @@ await t.test('nothing is pruned, and no route moves, before the successor works'
     t.has(await stack(`deploy ${flags}`, 'r', { blue: { ...broken, ...route } }), { code: 4 })
     t.strictSame(await holders(), ['r_old'])
   }
-  t.match(await stack('deploy --prune', 'r', { blue: good, green: { ...good, ...route } }), { code: 0, removed: ['r_old'] })
+  const nowhere = { ...good, deploy: { mode: 'global', placement: { constraints: ['node.labels.a==1'] } } }
+  t.match(await stack('deploy --prune', 'r', { agent: nowhere }), { code: 124, error: { message: /nothing is pruned/ } })
+  t.match(await stack('deploy --prune', 'r', { blue: good, green: { ...good, ...route } }), {
+    code: 0,
+    removed: ['r_old', 'r_agent'],
+  })
   t.equal((await stack('deploy', 'r', { blue: { ...broken, ...route }, green: good })).code, 3)
   t.strictSame(await holders(), ['r_green'])
   t.equal((await stack('deploy', 'r', { blue: { ...good, ...route }, green: good })).code, 0)
@@ -149,6 +166,9 @@ await t.test('a pruned service whose port the successor needs is stopped, and re
   await stack('deploy', 'h', { old: { ...good, ports } })
   t.equal((await stack('deploy --prune', 'h', { next: { ...broken, ports } })).code, 4)
   await eventually('the old service runs', async () => (await services.get('h_old')).running === 1)
+  const slow = { ...good, ports, healthcheck: { test: 'false', start_period: '10m' } }
+  t.equal((await stack('deploy --prune --timeout 5s', 'h', { next: slow })).code, 124)
+  await eventually('it also runs after a timeout', async () => (await services.get('h_old')).running === 1)
   t.match(await stack('deploy --prune', 'h', { next: { ...good, ports } }), { code: 0, removed: ['h_old'] })
 })
 

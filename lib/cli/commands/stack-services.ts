@@ -3,10 +3,10 @@
  * nothing is pruned before all services work.
  */
 import type { Service } from '../../api/types.js'
-import { messageOf } from '../../base/errors.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../compose/handover.js'
 import { resolveDependency } from '../../model/order.js'
-import type { ServiceSpec } from '../../model/service.js'
+import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
 import type { ServiceOutcomes } from './service-outcomes.js'
@@ -72,8 +72,9 @@ export class StackServices {
         this.#done.unchanged.push(...unchanged.map(({ name }) => name))
       })
       if (waits) lines = await this.#outcomes.wait()
+      refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
-      await this.#keepOld([...remove, ...late])
+      await this.#session.repairing(() => this.#keepOld([...remove, ...late]))
       throw error
     }
     if (late.length + blockers.length > 0) {
@@ -124,7 +125,7 @@ export class StackServices {
     for (const name of names) {
       const [change, current] = [this.#changes.get(name), this.#current.get(name)]
       if (change === undefined) {
-        if (current !== undefined && needsRetry(current)) await this.#put(current.spec)
+        if (current !== undefined && needsRetry(current, this.#plan)) await this.#put(current.spec)
         continue
       }
       const isWhole = !held.some((claims) => contest(claims, change.claims))
@@ -213,8 +214,22 @@ export class StackServices {
 }
 
 /** A deploy also retries unchanged services that have failed. Writing the same spec again triggers that. */
-function needsRetry({ running, desired, rollout }: Service): boolean {
-  return running < desired || rollout?.phase === 'paused' || rollout?.phase === 'rolled-back'
+function needsRetry({ running, desired, rollout }: Service, { create, update }: PreparedDeploy['services']): boolean {
+  if (rollout?.phase !== 'paused') return running < desired || rollout?.phase === 'rolled-back'
+  // A deploy that changes only labels or replicas resumes no rollout, also not that of another service.
+  return (
+    create.length > 0 || update.length === 0 || !update.every(({ current, spec }) => isScaledOrRelabelled(current.spec, spec))
+  )
+}
+
+/** A global service that suits no node converges without a task. It must not take the place of an older service. */
+function refuseUntriedSuccessor(services: readonly Service[], pruned: readonly Service[]): void {
+  for (const { name, spec, desired, createdAt, why = 'no node suits it' } of services) {
+    const older = pruned.find((service) => service.createdAt < createdAt)
+    if (spec.mode !== 'global' || desired > 0 || older === undefined) continue
+    const words = `${name} runs nowhere, so nothing is pruned: ${why}; mend its placement, or run skein service rm ${older.name}`
+    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: name, running: 0, desired })
+  }
 }
 
 /** A process gets SKEIN_SVC_ variables only for services that exist. A new service waits for new dependencies by itself. */
