@@ -1,4 +1,5 @@
 import t from 'tap'
+import { seededRandom } from '../../lib/base/random.js'
 import { RouteIndex, withoutPrefix } from '../../lib/model/http-route.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 
@@ -82,4 +83,20 @@ t.test('a route without tls follows the certificate of its host', async (t) => {
     const route = index.find('x.a.test', '/api')
     t.equal(route && index.redirects('x.a.test', route), expected, JSON.stringify([secure, plain]))
   }
+})
+
+t.test('escaping any unreserved characters of a path changes neither its route nor the rest', async (t) => {
+  const random = seededRandom(1)
+  const pick = (from: string): string => from[Math.floor(random() * from.length)] as string
+  const segment = (): string => `/a${pick('bB-._~0')}${pick('zZ9~')}`
+  const spelled = (path: string): string =>
+    path.replace(/[^/]/g, (each) => (random() < 0.5 ? each : `%${each.charCodeAt(0).toString(16)}`))
+  for (let round = 0; round < 300; round++) {
+    const [prefix, rest] = [segment() + segment(), spelled(segment())]
+    const route = { host: '*', path: spelled(prefix) }
+    const asked = spelled(prefix) + rest
+    const found = new RouteIndex([{ host: '*', path: '/' }, route]).find('a.test', asked)
+    if (found !== route || withoutPrefix(asked, route.path) !== rest) t.fail(`${asked} below ${route.path}`)
+  }
+  t.pass('all 300 spellings match')
 })
