@@ -4,8 +4,8 @@ import { readImage } from './image.js'
 export interface DockerfileFacts {
   /** The image in `# syntax=`, which reads the file in place of BuildKit's own parser. */
   readonly frontend: string | undefined
-  /** The images after `FROM` and `from=`, except those of stages with a fixed platform. */
-  readonly bases: readonly string[]
+  /** The images after `FROM` and `from=` that the target needs. */
+  readonly bases: readonly BaseImage[]
   /** The registries of all images that the file names. */
   readonly registries: readonly string[]
   /** The first construct that only BuildKit understands, such as `the heredoc in line 3`. */
@@ -13,6 +13,19 @@ export interface DockerfileFacts {
   readonly hasHeredoc: boolean
   /** The names after `ARG` that have no default. */
   readonly openArgs: readonly string[]
+}
+
+export interface BaseImage {
+  readonly image: string
+  /** The value of `FROM --platform`, as it is written. */
+  readonly platform?: string
+}
+
+interface Stage {
+  readonly name: string | undefined
+  readonly images: BaseImage[]
+  /** The earlier stages that this one builds on or copies from. */
+  readonly needs: Stage[]
 }
 
 interface Instruction {
@@ -28,16 +41,19 @@ interface Instruction {
 const classicFlags: Readonly<Record<string, readonly string[]>> = { RUN: [], COPY: ['from', 'chown'], ADD: ['chown'] }
 const directiveForm = /^\s*#\s*(syntax|escape|check)\s*=\s*(\S.*)$/i
 
-export function readDockerfile(text: string, args: Readonly<Record<string, string>> = {}): DockerfileFacts {
+export function readDockerfile(text: string, args: Readonly<Record<string, string>> = {}, target?: string): DockerfileFacts {
   const lines = linesOf(text)
   const directives = directivesOf(lines)
   const instructions = instructionsOf(lines, directives.get('escape') === '`' ? '`' : '\\')
   const frontend = directives.get('syntax')?.split(/\s/)[0]
-  const images = imagesOf(instructions, args)
-  const named = [...images.map(({ image }) => image), frontend ?? '']
+  const stages = stagesOf(instructions, args)
+  const named = [...stages.flatMap(({ images }) => images.map(({ image }) => image)), frontend ?? '']
+  const needed = new Set(target ? stages.filter(({ name }) => name === target.toLowerCase()) : stages.slice(-1))
+  // The loop also visits the stages that it adds.
+  for (const { needs } of needed) for (const stage of needs) needed.add(stage)
   return {
     frontend,
-    bases: [...new Set(images.flatMap(({ image, hasPlatform }) => (hasPlatform ? [] : image)))],
+    bases: stages.flatMap((stage) => (needed.has(stage) ? stage.images : [])),
     registries: [...new Set(named.flatMap((image) => readImage(image)?.registry ?? []))],
     buildKitSyntax: instructions.map(buildKitSyntaxOf).find(Boolean),
     hasHeredoc: instructions.some(({ hasHeredoc }) => hasHeredoc),
@@ -109,28 +125,29 @@ function buildKitSyntaxOf({ line, name, flags, hasHeredoc }: Instruction): strin
   return flag && `${name} --${flag} in line ${line}`
 }
 
-function imagesOf(
-  instructions: readonly Instruction[],
-  args: Readonly<Record<string, string>>,
-): readonly { readonly image: string; readonly hasPlatform: boolean }[] {
+function stagesOf(instructions: readonly Instruction[], args: Readonly<Record<string, string>>): readonly Stage[] {
   const values = new Map(Object.entries(args))
   const expand = (word: string): string =>
     word
       .replace(/["']/g, '')
       .replace(/\$\{?(\w+)(?::?-([^}]*))?\}?/g, (_whole, name: string, fallback?: string) => values.get(name) || fallback || '')
-  const stages = new Set(['scratch'])
-  const images: { image: string; hasPlatform: boolean }[] = []
+  const stages: Stage[] = []
   for (const { name, flags, words } of instructions) {
     for (const word of name === 'ARG' ? words : []) {
       const [, key, value = ''] = /^(\w+)=(.*)/.exec(word) ?? []
       if (key !== undefined && !values.has(key)) values.set(key, expand(value))
     }
-    const hasPlatform = flags.some((flag) => flag.startsWith('--platform=') && !flag.includes('$'))
+    if (name === 'FROM') stages.push({ name: words[2]?.toLowerCase(), images: [], needs: [] })
+    const stage = stages.at(-1)
+    const platform = flags.find((flag) => flag.startsWith('--platform='))?.slice('--platform='.length)
     const sources = name === 'FROM' ? words.slice(0, 1) : flags.flatMap((flag) => /[-=,]from=([^,]+)/.exec(flag)?.[1] ?? [])
-    for (const image of sources.map(expand)) images.push({ image, hasPlatform })
-    const stage = name === 'FROM' && words[1]?.toUpperCase() === 'AS' ? words[2]?.toLowerCase() : undefined
-    // In `FROM node AS node`, the first `node` is an image.
-    if (stage !== undefined && images.at(-1)?.image !== stage) stages.add(stage)
+    for (const source of sources.map(expand)) {
+      // In `FROM node AS node`, the first `node` is an image.
+      const earlier = stages.find((each, at) => each !== stage && [each.name, String(at)].includes(source.toLowerCase()))
+      if (earlier !== undefined) stage?.needs.push(earlier)
+      else if (source !== 'scratch' && readImage(source) !== undefined)
+        stage?.images.push({ image: source, ...(platform && { platform }) })
+    }
   }
-  return images.filter(({ image }) => !stages.has(image) && !/^\d+$/.test(image) && readImage(image) !== undefined)
+  return stages
 }

@@ -31,15 +31,16 @@ t.test('base images are told from stages, and from the text of a heredoc', async
     'COPY <<A /a\nFROM text.test/only\nA',
     'FROM --platform=linux/arm64 arm.test/x',
     'FROM golang AS golang',
-    'FROM build',
+    'FROM build AS last',
     'RUN --mount=type=bind,from=tools.test/t,target=/t true',
-    'COPY --from=0 a b',
+    'COPY --from=2 a b',
     'FROM scratch',
   ].join('\n')
-  const { frontend, bases, registries } = readDockerfile(text, { V: '2' })
+  const { frontend, bases, registries } = readDockerfile(text, { V: '2' }, 'Last')
   t.equal(frontend, 'front.test/end:1')
-  t.same(bases, ['r.test/node:2', 'golang', 'tools.test/t'])
+  t.same(bases, [{ image: 'r.test/node:2' }, { image: 'golang' }, { image: 'tools.test/t' }])
   t.same(registries, ['r.test', 'arm.test', 'docker.io', 'tools.test', 'front.test'])
+  t.same(readDockerfile(text).bases, [], 'the last stage needs no other')
 })
 
 t.test('any text is read, and loses only its frontend', async (t) => {

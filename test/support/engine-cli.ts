@@ -34,11 +34,12 @@ export async function runIn(engine: TestEngine, service: string, script: string)
 export async function runOn({ docker }: TestEngine, Image: string, script: string): Promise<string> {
   const container = await docker.createContainer({
     Image,
-    Cmd: ['sh', '-c', script],
+    Cmd: ['sh', '-c', `${script}; echo`],
     Tty: true,
     HostConfig: { NetworkMode: 'host' },
   })
   await container.start()
+  await container.wait()
   const output = await text(await container.logs({ stdout: true, follow: true }))
   await container.remove({ force: true })
   return output.replaceAll('\r', '').trim()

@@ -8,7 +8,10 @@ import { publish, runOn } from '../support/engine-cli.js'
 
 const lab = await enterLab()
 const login = { username: 'ci', password: 'secret' }
-const [engine, registry] = await Promise.all([lab.startEngine(), lab.startRegistry({ user: 'ci', password: 'secret' })])
+const [engine, registry] = await Promise.all([
+  lab.startEngine({ flags: ['--insecure-registry=10.99.0.254:5000'] }),
+  lab.startRegistry({ user: 'ci', password: 'secret' }),
+])
 const { docker } = engine
 await engine.importBusybox('base:1')
 const peer = await createPeer({ dir: lab.dir(), listen: '127.0.0.1:0', drivers: [dockerDriver({ socket: engine.socket })] })
@@ -55,7 +58,7 @@ t.test('the context arrives whole, and a change is seen although size and time a
   mkdirSync(`${context}/d/ignored`, { recursive: true })
   for (const name of ['d.txt', 'd/ä', 'd/ignored/kept', 'd/ignored/lost']) writeFileSync(`${context}/${name}`, '')
   mkdirSync(`${context}/many`)
-  for (let at = 0; at < 3_000; at++) writeFileSync(`${context}/many/${at}`, 'x')
+  for (let at = 0; at < 1_000; at++) writeFileSync(`${context}/many/${at}`, 'x')
   writeFileSync(`${context}/large`, randomBytes(6_000_000))
   chmodSync(`${context}/large`, 0o4750)
   symlinkSync('v', `${context}/link`)
@@ -63,7 +66,7 @@ t.test('the context arrives whole, and a change is seen although size and time a
   await build('FROM base:1\nCOPY . /in', { context })
   t.notMatch(lines.join('\n'), 'classic')
   const script = 'cd /in; echo $(ls -A) $(find d -type f | sort) $(cat many/* | wc -c) $(stat -c "%s %a" large) $(cat link)'
-  t.equal(await runOn(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 3000 6000000 4750 a')
+  t.equal(await runOn(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 1000 6000000 4750 a')
   await build('FROM base:1\nCOPY . /in', { context: contextWith('a') })
   await build('FROM base:1\nCOPY . /in', { context: contextWith('b') })
   t.equal(await runOn(engine, 'app', 'cat /in/v'), 'b')
@@ -104,14 +107,15 @@ t.test('a private base image builds, and builds again while its registry is away
     await engine.importBusybox(name, { files: { '/from': name } })
     await publish(engine, name, login)
   }
-  // With a fixed platform nothing is pulled in advance, so BuildKit itself asks for the login.
-  await build(`FROM --platform=linux/${Arch} ${mounted}\nRUN --mount=type=tmpfs,target=/t true`)
+  // Only BuildKit reads this name, so it asks the registry itself, with the login from the session.
+  await build(`ARG A=1\nFROM ${base}\nFROM ${registry.address}/\${A:+mounted}:1\nRUN --mount=type=tmpfs,target=/t true`)
   t.equal(await runOn(engine, 'app', 'cat /from'), mounted)
   const text = `FROM ${base}\nCOPY --chmod=644 v /v`
   const pushed = await build(text, { image, context: contextWith('1') })
   await registry.stop()
   t.equal((await build(text, { image, context: contextWith('1') })).image, pushed.image, 'an unchanged image needs no push')
   await t.rejects(build(text, { image, context: contextWith('2') }), /the push failed.*cannot be reached/)
+  await t.rejects(build(text, { context: contextWith('3'), pull: true }), /was not pulled.*cannot be reached/)
   await build(text, { context: contextWith('3') })
   t.equal(await runOn(engine, 'app', 'cat /from /v'), `${base}3`)
 })

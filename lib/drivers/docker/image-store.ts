@@ -131,6 +131,8 @@ export class DockerStore implements EngineStore {
     }
     const present = await look()
     if (present !== undefined && fitOf(present.info, wanted) === 'exact') return present
+    // A pull of a bare tag would replace an image that the user has put there.
+    if (present !== undefined && platform === undefined && !name.includes('@')) return present
     // Another platform must not take the digest from the engine's own, and the reverse.
     const isSecond = present !== undefined || wanted !== own
     const variant = isSecond ? await this.#fetchVariant(engine, name, wanted, signal) : undefined

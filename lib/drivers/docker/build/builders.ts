@@ -7,7 +7,7 @@ import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { pull } from '../image-pull.js'
 import { eventsOf, failureOf, inspectImage, loginsHeader } from '../image-requests.js'
-import { chooseBuilder, mayRetryClassic, platformArgs } from './choose-builder.js'
+import { chooseBuilder, mayRetryClassic, platformArgs, platformOf } from './choose-builder.js'
 import { type ContextEntry, type ContextFile, fileEntry } from './context-file.js'
 import { openSession } from './session.js'
 import { Trace } from './trace.js'
@@ -35,10 +35,14 @@ export async function buildImage(job: BuildJob): Promise<void> {
   if (file === undefined || file.sizeBytes > dockerfileBytesMax)
     throw new Error('the Dockerfile is missing, or larger than 16 MiB')
   const dockerfile = await withFrontend(job, await text(Readable.from(file.content())))
-  const facts = readDockerfile(dockerfile, settings.args)
+  const facts = readDockerfile(dockerfile, settings.args, settings.target)
   if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
-  // BuildKit keeps no base image, so the next build would need the registry again. An image of another platform must not take the tag.
-  for (const base of settings.platform === undefined ? facts.bases : []) await fetchImage(job, base)
+  // BuildKit keeps no base image, so the next build would need the registry again.
+  for (const base of facts.bases) {
+    const failure = await fetchImage(job, base.image, platformOf(base, settings))
+    // Otherwise the builder decides, because the name may mean something else to it.
+    if (failure !== undefined && settings.pull) throw new Error(failure)
+  }
   try {
     const context = entries.filter((entry) => entry !== file && entry.path !== '.dockerignore')
     await buildWithKit(job, dockerfile, context)
@@ -54,28 +58,32 @@ export async function buildImage(job: BuildJob): Promise<void> {
 async function withFrontend(job: BuildJob, dockerfile: string): Promise<string> {
   const { frontend = '' } = readDockerfile(dockerfile)
   const reference = readImage(frontend)
-  if (reference === undefined || (await fetchImage(job, frontend))) return dockerfile
+  if (reference === undefined || (await fetchImage(job, frontend)) === undefined) return dockerfile
   if (!/^docker\.io\/docker\/dockerfile[:@]/.test(canonicalImage(reference))) return dockerfile
   job.print(`the engine's own parser stands in for ${frontend}`)
   return withoutFrontend(dockerfile)
 }
 
-/** Resolves with whether the engine has the image afterwards. The builder reports a missing image, if a stage needs it. */
-async function fetchImage({ engine, settings, logins, signal, print }: BuildJob, image: string): Promise<boolean> {
-  const isPresent = (await inspectImage(engine, image, signal)) !== undefined
-  if (isPresent && !settings.pull) return true
+/** Resolves with the reason if the image is needed from its registry and could not be pulled. */
+async function fetchImage(
+  { engine, settings, logins, signal, print }: BuildJob,
+  image: string,
+  platform?: string,
+): Promise<string | undefined> {
+  if (!settings.pull && (await inspectImage(engine, image, signal)) !== undefined) return undefined
   print(`pulling ${image}`)
   const host = {
     credentials: async () => logins[parseImage(image).registry],
     progress: (_image: string, words: string) => print(`pulling ${image}: ${words}`),
   }
   try {
-    await pull(engine, host, image, undefined, signal)
-    return true
+    await pull(engine, host, image, platform, signal)
+    return undefined
   } catch (error) {
     signal.throwIfAborted()
-    print(`${image} was not pulled: ${failureOf(error).why}`)
-    return isPresent
+    const failure = `${image} was not pulled: ${failureOf(error).why}`
+    print(failure)
+    return failure
   }
 }
 
@@ -84,7 +92,14 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
   const directories = new Map(Object.entries({ context, dockerfile: [fileEntry('Dockerfile', Buffer.from(dockerfile))] }))
   const session = await openSession(engine, { directories, logins }, signal)
   try {
-    const query = { ...queryOf(job, {}), version: 2, remote: 'client-session', session: session.id, dockerfile: 'Dockerfile' }
+    const query = {
+      ...queryOf(job, {}),
+      version: 2,
+      remote: 'client-session',
+      session: session.id,
+      pull: false,
+      dockerfile: 'Dockerfile',
+    }
     const trace = new Trace()
     for await (const { id, aux } of eventsOf(engine, '/build', { query, signal }))
       if (id === 'moby.buildkit.trace' && typeof aux === 'string') job.print(trace.linesOf(Buffer.from(aux, 'base64')).join('\n'))

@@ -1,5 +1,5 @@
 /** Decides which of an engine's builders gets a Dockerfile. Pure. */
-import type { DockerfileFacts } from '../../../model/dockerfile.js'
+import type { BaseImage, DockerfileFacts } from '../../../model/dockerfile.js'
 import type { BuildSettings } from '../../engine-store.js'
 import { type EngineVersion, isPodman, minorOf } from '../engine.js'
 
@@ -45,4 +45,10 @@ export function platformArgs(
   }
   const all = [...argsOf('BUILD', `${Os}/${Arch}`), ...argsOf('TARGET', platform ?? `${Os}/${Arch}`)]
   return Object.fromEntries(all.filter(([name]) => openArgs.includes(name)))
+}
+
+/** Undefined stands for the engine's own platform. */
+export function platformOf({ platform }: BaseImage, settings: BuildSettings): string | undefined {
+  if (platform === undefined || platform.includes('TARGET')) return settings.platform
+  return platform.includes('$') ? undefined : platform
 }
