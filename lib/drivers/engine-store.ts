@@ -22,7 +22,7 @@ export interface EngineVolume {
 export interface DataFinding {
   /** `unknown`: network storage, or a path that the peer cannot look at. */
   readonly state: 'present' | 'missing' | 'unknown'
-  /** `KIND:VALUE`, which a later volume of the same name does not have. Empty if nothing tells them apart. */
+  /** Words of the form `KIND:VALUE`. A later volume of the same name differs in one of them. */
   readonly mark: string
   /** Known for directories only. */
   readonly isEmpty: boolean

@@ -176,6 +176,15 @@ t.test('a reboot completes no job, uses no attempt, and loses neither logs nor d
   await services.remove('job')
 })
 
+t.test('a volume that skein found is told from its replacement too', async (t) => {
+  await stop('shop')
+  await far.docker.getVolume('shop').remove()
+  await far.docker.createVolume({ Name: 'shop' })
+  await services.scale('shop', 1)
+  await waits('shop', /volume shop on w is not the one that had the data/)
+  t.same(await containersOf(far, 'shop'), [])
+})
+
 t.test('a volume whose node has just died can be given up at 0 replicas', async (t) => {
   await stop('shop')
   await worker.end('SIGKILL')

@@ -5,6 +5,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'
 import { ServiceOutcomes } from './service-outcomes.js'
+import { sayImageVolumes } from './stack-data.js'
 import { sayUnreachableNames } from './stack-names.js'
 
 export interface WaitOptions {
@@ -26,6 +27,8 @@ export async function waitFor(
     ? changed.map(({ name, desired }) => `${name} is to run ${desired}`)
     : [...(await outcomes.reporting(() => outcomes.wait(kind).finally(sayNames)))]
   const { services } = outcomes
+  // The note must not turn a finished change into a failure.
+  if (!detach) await sayImageVolumes(session, services).catch(() => undefined)
   const addresses = await Promise.all(services.map((service) => addressesOf(session, service)))
   texts.push(...services.flatMap(({ name }, index) => addressLines(name, addresses[index] ?? [])))
   const values = services.map((service, index) => {

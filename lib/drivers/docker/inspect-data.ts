@@ -1,4 +1,6 @@
 /** Looks at what an engine's machine has under the name of a volume, or at a path. */
+import { createHash } from 'node:crypto'
+import type { BigIntStats } from 'node:fs'
 import { opendir, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
@@ -39,26 +41,39 @@ async function lookAtVolume(engine: Engine, name: string, cluster: string, signa
   const volume = await engine.read<Inspected>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
   if (volume === undefined) return missing
   if (!isOnNodeDisk({ driver: volume.Driver, driverOptions: volume.Options ?? {} })) return unknown
-  const mark = markOf(volume, await engine.version(signal))
+  // Only root may look into the engine's directory.
+  const directory = await stat(posix.dirname(volume.Mountpoint), { bigint: true }).then(inodeMark, () => undefined)
+  const mark = markOf(volume, await engine.version(signal), directory)
   return { state: 'present', mark, isEmpty: false, isOurs: volume.Labels?.[volumeLabel.cluster] === cluster }
 }
 
-/** A label can only be set at creation, so other volumes are known by their time. Before Docker 20.10.23, writes changed it. Pure. */
+/**
+ * A label can only be set at creation, so a volume without skein's id is also known by its time. Older engines report the time
+ * of the last write instead, and there the volume's directory serves. Pure.
+ */
 export function markOf(
   { Labels, CreatedAt = '' }: Pick<Inspected, 'Labels' | 'CreatedAt'>,
   { Version }: Pick<EngineVersion, 'Version'>,
+  directory: string | undefined,
 ): string {
-  const id = Labels?.[volumeLabel.id]
-  if (id !== undefined) return `id:${id.slice(0, 64)}`
+  const pairs = Object.entries(Labels ?? {}).map(([key, value]) => `${key}=${value}`)
+  const labels = `labels:${createHash('sha256').update(pairs.sort().join('\n')).digest('hex').slice(0, 16)}`
+  if (Labels?.[volumeLabel.id] !== undefined) return labels
   const seconds = Math.floor(Date.parse(CreatedAt) / 1000)
-  return Number.isNaN(seconds) || Number(/^20\.10\.(\d+)/.exec(Version)?.[1] ?? 23) < 23 ? '' : `created:${seconds}`
+  const birth = Number.isNaN(seconds) || /^2[0-3]\./.test(Version) ? directory : `created:${seconds}`
+  return birth === undefined ? labels : `${labels} ${birth}`
+}
+
+/** File systems reuse the numbers of inodes at once. */
+function inodeMark({ ino, birthtimeNs }: BigIntStats): string {
+  return `inode:${ino}-${birthtimeNs}`
 }
 
 async function lookAtPath(engine: Engine, path: string, signal: AbortSignal): Promise<Look> {
   try {
     const found = await stat(path, { bigint: true })
     const isEmpty = found.isDirectory() && (await isEmptyDirectory(path))
-    return { state: 'present', mark: `inode:${found.ino}-${found.birthtimeNs}`, isEmpty, isOurs: false }
+    return { state: 'present', mark: inodeMark(found), isEmpty, isOurs: false }
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT' && (await seesEngineFiles(engine, signal)) ? missing : unknown
   }

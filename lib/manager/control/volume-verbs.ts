@@ -15,6 +15,7 @@ import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
+import { mayBeSame } from '../volumes/verdict.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'
 
@@ -108,8 +109,7 @@ async function bindingFor(
   }
   if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
   // Choosing a copy does not accept a second writer. Binding the same copy again does.
-  const { mark = finding.mark } = store.view().volume(name) ?? {}
-  const isConfirmed = homeOf(store.view(), name)?.node === node && mark === finding.mark
+  const isConfirmed = homeOf(store.view(), name)?.node === node && mayBeSame(store.view().volume(name)?.mark, finding.mark)
   return { ...bind, mark: finding.mark, ...(!isConfirmed && { awaits: 'writers' }) }
 }
 

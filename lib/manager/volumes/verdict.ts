@@ -46,12 +46,19 @@ function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: Dat
     return wait(
       `the ${dataWords(name)} is missing on ${nodeName}; restore it there and run \`${command}\`, or start without its data with \`${command} --empty\``,
     )
-  if (mark === finding.mark || (mark !== undefined && finding.mark === '' && mark.startsWith('created:'))) return go
+  if (mark === finding.mark) return go
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
-  const isAccepted = mark === undefined || mark === '' || mark === unseenMark || (isPath(name) && !finding.isEmpty)
-  if (isAccepted) return { type: 'go', mark: finding.mark }
+  if (mayBeSame(mark, finding.mark) || (isPath(name) && !finding.isEmpty)) return { type: 'go', mark: finding.mark }
   return wait(
     `the ${dataWords(name)} on ${nodeName} is not the one that had the data; restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
+  )
+}
+
+/** Only the kinds that both marks have are compared. An upgrade of the engine, or other rights of the peer, change the kinds. */
+export function mayBeSame(mark: string | undefined, found: string): boolean {
+  const kindOf = (word: string): string | undefined => word.split(':')[0]
+  return (mark?.split(' ') ?? []).every((word) =>
+    found.split(' ').every((other) => other === word || kindOf(other) !== kindOf(word)),
   )
 }
 

@@ -26,15 +26,14 @@ t.test('a clean exit on the signal of a stopping engine completes nothing and us
   t.same([state, exitCode, endedWithNode({ observed: state, message })], ['failed', 0, true])
 })
 
-t.test('a volume is known by its label, or by its time where the engine keeps that', async (t) => {
+t.test('a volume is known by its labels, and without skein’s id also by its time or its directory', async (t) => {
   const plain = { Labels: {}, CreatedAt: '1970-01-01T02:00:05+02:00' }
-  t.same(
-    [
-      markOf({ ...plain, Labels: { 'skein.volume.id': 'x' } }, { Version: '20.10.5' }),
-      ...['20.10.5', '20.10.24+dfsg1', '28.5.2'].map((Version) => markOf(plain, { Version })),
-    ],
-    ['id:x', '', 'created:5', 'created:5'],
-  )
+  const ours = (id: string): string => markOf({ ...plain, Labels: { 'skein.volume.id': id } }, { Version: '28.5.2' }, 'inode:1')
+  t.not(ours('a'), ours('b'))
+  t.match(ours('a'), /^labels:\w+$/)
+  t.match(markOf(plain, { Version: '28.5.2' }, 'inode:1'), /^labels:\w+ created:5$/)
+  t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, 'inode:1'), /^labels:\w+ inode:1$/)
+  t.match(markOf(plain, { Version: '20.10.24+dfsg1' }, undefined), /^labels:\w+$/)
 })
 
 t.test('only a mount at exactly the path replaces an image’s VOLUME', async (t) => {
