@@ -67,6 +67,8 @@ const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies
  * a task failure. A longer wait delays the replacement of a task that was killed on its own.
  */
 const sharedSignalMs = 500
+/** A shorter time costs most exits a second report. A longer time lets a dead program pass a short `monitorMs`. */
+const cleanupQuietMs = 100
 const sharedSignalCodes: ReadonlySet<number> = new Set(
   [signals.SIGTERM, signals.SIGHUP, signals.SIGINT].map((number) => 128 + number),
 )
@@ -285,17 +287,29 @@ export class TaskRunner {
   }
 
   async #wait(): Promise<Outcome | undefined> {
+    const over = new AbortController()
     const { signal } = this.#stopWanted
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
       if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
+      void this.#failAfterExit(this.#unit, over.signal)
       if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }
     } catch (error) {
       return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
+    } finally {
+      over.abort()
     }
+  }
+
+  /** The cleanup after an exit can take seconds on a busy machine. A rollout must not count that time as running healthy. */
+  async #failAfterExit({ programExited }: Unit, waitOver: AbortSignal): Promise<void> {
+    if (programExited === undefined) return
+    await programExited
+    await pause(this.#options.clock, cleanupQuietMs, waitOver)
+    if (!waitOver.aborted) this.#probed('its program has exited')
   }
 
   get #check(): HealthCheck | undefined {

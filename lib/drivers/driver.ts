@@ -72,6 +72,8 @@ export interface Unit {
   start(signal: AbortSignal): Promise<void>
   /** Resolves when the task has ended for any reason. Never rejects. */
   wait(): Promise<UnitEnd>
+  /** Resolves when the task's program has exited, for a driver that cleans up before `wait` resolves. Never rejects. */
+  readonly programExited?: Promise<void>
   /** Asks the task to stop, and forces it after `graceMs`. Resolves when the task and everything it started have ended. */
   stop(graceMs: number): Promise<void>
   /** The IP address at which the peer reaches the task's ports. Read after `start` and `recover`. Default 127.0.0.1. */

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
 import { processDriver } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from '../cluster/support.js'
 
@@ -98,6 +99,18 @@ await t.test('a paused rollout stays paused, and a scale succeeds once its tasks
     (await json('events')).items.filter(({ text }: { text: string }) => /^rollout failed updating/.test(text)).length
   for (const _ of [1, 2]) t.match(await json('service update failed --label-add a=1'), { code: 0, rollout: { phase: 'paused' } })
   t.equal(await resumes(), 1)
+})
+
+await t.test('a program that has exited proves nothing while its driver still cleans up', async (t) => {
+  const cleaned = deferred<{ code: number }>()
+  const unit = { programExited: Promise.resolve(), wait: () => cleaned.promise, stop: async () => cleaned.resolve({ code: 1 }) }
+  const prepare = async () => ({ ...unit, start: async () => {}, remove: async () => {}, async *logs() {} })
+  const alone = await startPeer(t, {
+    drivers: [{ name: 'slow', describe: async () => ({ cpus: 1, memoryBytes: 2 ** 30 }), prepare }],
+  })
+  await alone.services.create({ name: 'dead', task: { driver: 'slow' } })
+  await eventually('the task is failing', async () => (await alone.tasks.list()).items[0]?.why.includes('its program has exited'))
+  await t.rejects(alone.services.scale('dead', 1, { wait: true, deadlineMs: 500 }), { code: /NOT_CONVERGED|TIMEOUT/ })
 })
 
 await t.test('an update without replicas ends at once, and is not called completed', async (t) => {

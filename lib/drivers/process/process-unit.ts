@@ -46,6 +46,7 @@ export class ProcessUnit implements Unit {
   readonly #log: LogBook
   readonly #host: UnitHost
   readonly #ended = deferred<UnitEnd>()
+  readonly #exited = deferred()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
   #group: number | undefined
   #hasExited = false
@@ -98,6 +99,10 @@ export class ProcessUnit implements Unit {
     this.#group = group
     this.#host.spawned(group)
     if (this.#stop !== undefined) this.#signal(this.#forced ? 'SIGKILL' : this.#command.stopSignal)
+  }
+
+  get programExited(): Promise<void> {
+    return this.#exited.promise
   }
 
   wait(): Promise<UnitEnd> {
@@ -168,6 +173,7 @@ export class ProcessUnit implements Unit {
     const pumped = Promise.all([this.#pump(stdout, 'stdout'), this.#pump(stderr, 'stderr')])
     const exit = await exited
     this.#hasExited = true
+    this.#exited.resolve()
     await this.#emptyGroup(group)
     this.#isGroupEmpty = true
     clearTimeout(this.#stop?.timer)
