@@ -33,7 +33,8 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
       const { version } = codec
       const params = { name, command: encodedCommand(name, codec, command), ...(version !== undefined && { version }) }
       const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
-        throw version !== undefined && isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? versionUnknown(name, error) : error
+        const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'
+        throw isUnknown ? versionUnknown(name, error) : error
       })
       const own = await ownResult(world, name, index, left())
       // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.

@@ -110,7 +110,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     return await manager().joining().join(request, binding)
   })
   handlers.set('join.meet', async (value) => await world.meet(value))
-  handlers.set('join.managers', async () => world.managers().map(({ address }) => address))
+  handlers.set('join.managers', async () => managersToTry(world).map(({ address }) => address))
   handlers.set(
     'join.renew',
     async (value, { identity, binding }) => await manager().joining().renew(identity, readKeyRequest(value), binding),
@@ -135,6 +135,12 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     const { from, piece } = read(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)
   })
+}
+
+/** Linked managers come first. Callers try only the first few, and replaced managers with a directory stay on the list. */
+function managersToTry({ managers, manager, pool }: HandlerWorld): readonly ManagerAddress[] {
+  const rank = ({ node }: ManagerAddress): number => (node === manager()?.node || pool().link(node) !== undefined ? 0 : 1)
+  return managers().toSorted((a, b) => rank(a) - rank(b))
 }
 
 /** The worker on whose behalf a call is made. Only a forwarding manager may name it; otherwise the link's identity decides. */
