@@ -22,7 +22,7 @@ async function deployment(t: Teardown, hasDirs: boolean, more: PeerOptions = {})
         peers[at] = await createPeer({ timing: quick, logger: silentLogger, ...optionsOf(at) })
       }),
     ))
-  const down = (...ats: number[]) => Promise.all(ats.map((at) => peers[at]?.stop()))
+  const down = (...ats: number[]) => Promise.all(ats.map(async (at) => await peers[at]?.stop()))
   return { peers, up, down, optionsOf, [Symbol.asyncDispose]: async () => void (await down(...peers.keys())) }
 }
 
