@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { keptRows } from '../../lib/backup/kept-rows.js'
 import { neverStartedMessage, type Task } from '../../lib/model/task.js'
+import { dataWaitWords } from '../../lib/model/volume.js'
 import { planPlacement, reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { boundVolumesOfTask } from '../../lib/store/volume-queries.js'
@@ -179,6 +180,17 @@ t.test('a path counts as data only once its container has started', async (t) =>
   cluster.plan()
   for (const state of ['starting', 'failed'] as const) cluster.observe(cluster.tasks(db)[0] as Task, state)
   t.equal(cluster.tables.volume('/srv/data@db.1')?.hasData, false)
+})
+
+t.test('a task waits for its data as long as it takes, and fails no rollout', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['data']))
+  cluster.plan()
+  const [task] = cluster.tasks(db) as [Task]
+  cluster.observe(task, 'preparing', `${dataWaitWords}the volume data is missing`)
+  cluster.nowMs += 3_600_000
+  cluster.plan()
+  t.same([cluster.picture(db), cluster.tables.service(db)?.rollout?.phase], [['1.1 running preparing'], 'updating'])
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {

@@ -154,6 +154,24 @@ t.test('probes that time out are ended, and logs are bounded only where the engi
   await services.remove('probed')
 })
 
+t.test('an anonymous volume of an earlier release passes on after its container was taken over', async (t) => {
+  await services.create(specOf('legacy', { image: 'store:1' }, on('w')))
+  const task = await runs('legacy')
+  await worker.end('SIGTERM')
+  const made = far.docker.getContainer((await containersOf(far, 'legacy'))[0]?.Id ?? '')
+  const { Name, Config } = await made.inspect()
+  await made.remove({ force: true })
+  for (const volume of await slotVolumes(far)) await far.docker.getVolume(volume.Name).remove()
+  const old = await far.docker.createContainer({ name: Name, Image: 'store:1', Cmd: command, Labels: Config.Labels })
+  await old.start()
+  worker = await upInLab(far, 'w', join)
+  await sh(await runs('legacy'), 'touch /data/rows')
+  await old.kill()
+  t.equal(await sh(await runs('legacy', task), 'test -e /data/rows'), 0)
+  await services.remove('legacy')
+  await eventually('only the named volume is left', async () => (await far.docker.listVolumes()).Volumes.length === 1)
+})
+
 t.test('a reboot completes no job, uses no attempt, and loses neither logs nor data', async (t) => {
   const once = { ...on('w'), restart: { when: 'none' } } as const
   await services.create({ name: 'job', task: { image: 'store:1', command }, mode: { job: { completions: 1 } }, ...once })

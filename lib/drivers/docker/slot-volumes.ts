@@ -80,8 +80,11 @@ export function mountOf({ path, source, labels }: HeldVolume): Dockerode.MountSe
   return { Type: 'volume', Source: source, Target: path, VolumeOptions }
 }
 
-export function volumesOfSlot(engine: Engine, { slot }: SlotOwner, signal?: AbortSignal): Promise<readonly ListedVolume[]> {
-  return readVolumes(engine, [`${volumeLabel.slot}=${slot}`], signal)
+/** A global service takes the volumes of any slot number. A peer learns only from a current leader that a service is global. */
+export async function volumesOfSlot(engine: Engine, { slot }: SlotOwner, signal: AbortSignal): Promise<readonly ListedVolume[]> {
+  if (!slot.endsWith('.0')) return await readVolumes(engine, [`${volumeLabel.slot}=${slot}`], signal)
+  const all = await readVolumes(engine, [volumeLabel.slot], signal)
+  return all.filter(({ Labels }) => Labels[volumeLabel.slot]?.startsWith(slot.slice(0, -1)))
 }
 
 /** The slot volumes of a container that an earlier peer started. Its anonymous volumes at these paths become the slot's. */
@@ -110,9 +113,10 @@ export async function adoptVolumes(
 /** After a start-first exchange, the slot keeps the volumes of the container that still runs. */
 export async function dropSuperseded(engine: Engine, held: readonly HeldVolume[]): Promise<void> {
   const running = await engine.read<Running[]>('/containers/json')
+  const all = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
   for (const { name, source, path, labels } of held) {
-    const others = (await readVolumes(engine, [`${volumeLabel.slot}=${labels[volumeLabel.slot]}`])).map(heldOf)
-    const isSuperseded = others.some((other) => other.path === path && isMountedIn(running, other.source))
+    const others = all.filter((other) => other.path === path && other.labels[volumeLabel.slot] === labels[volumeLabel.slot])
+    const isSuperseded = others.some((other) => isMountedIn(running, other.source))
     if (isSuperseded && !isMountedIn(running, source)) await removeVolume(engine, name)
   }
 }

@@ -40,6 +40,7 @@ export class TaskData {
   readonly #parts: TaskDataParts
   /** The image volumes of each task's container. */
   readonly #held = new Map<string, readonly HeldVolume[]>()
+  readonly #withAnonymous = new Set<string>()
   #hasHeld = false
 
   constructor(parts: TaskDataParts) {
@@ -68,10 +69,10 @@ export class TaskData {
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
     const paths = imagePathsOf(container.Config.Volumes, task.spec.mounts)
     if (paths.length === 0) return
-    this.#held.set(
-      task.id,
-      await adoptVolumes(this.#parts.engine, task, this.#ownerOf(task, { isGlobal: false }), paths, container),
-    )
+    const held = await adoptVolumes(this.#parts.engine, task, this.#ownerOf(task, { isGlobal: false }), paths, container)
+    this.#held.set(task.id, held)
+    const named = new Set(container.HostConfig.Mounts?.map(({ Source }) => Source))
+    if (held.some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
   }
 
   /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
@@ -84,19 +85,20 @@ export class TaskData {
     while ((await this.#running(signal)).some(isInTheWay)) await sleep(predecessorPollMs, undefined, { signal })
   }
 
-  /** The engine would remove such a volume together with the container that created it. */
+  /** True if a slot's data is in an anonymous volume, which the engine would remove together with this task's container. */
   hasAnonymous(task: string): boolean {
-    return this.#held.get(task)?.some(({ name, source }) => name !== source) === true
+    return this.#withAnonymous.has(task)
   }
 
   forget(task: string): void {
+    this.#withAnonymous.delete(task)
     this.#held.delete(task)
   }
 
   /** Called after the task's container was removed. */
   async release(task: string): Promise<void> {
     const held = this.#held.get(task)
-    this.#held.delete(task)
+    this.forget(task)
     if (held !== undefined) await dropSuperseded(this.#parts.engine, held)
   }
 

@@ -1,6 +1,7 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
 import type { Rollout } from '../../model/rollout.js'
 import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
+import { dataWaitWords } from '../../model/volume.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
@@ -45,10 +46,10 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
   return tasks.some((task) => task.specVersion < specVersion && task.observed === 'complete')
 }
 
-/** When the slot's newest task must have made progress. Undefined if the task waits for the leader, or its node is silent. */
+/** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
 export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
-  if (task.observed === task.desired) return undefined
+  if (task.observed === task.desired || task.message.startsWith(dataWaitWords)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
