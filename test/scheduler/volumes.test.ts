@@ -185,12 +185,14 @@ t.test('a path counts as data only once its container has started', async (t) =>
 t.test('a task waits for its data as long as it takes, and fails no rollout', async (t) => {
   const { cluster } = clusterOfThree(5)
   const db = cluster.service('db', shape(1, ['data']))
+  cluster.settle()
+  cluster.update(db, shape(1, ['data', 'more']))
   cluster.plan()
-  const [task] = cluster.tasks(db) as [Task]
-  cluster.observe(task, 'preparing', `${dataWaitWords}the volume data is missing`)
+  const { handle } = cluster.tasks(db).at(-1) as Task
+  cluster.observe(cluster.tables.task(handle) as Task, 'preparing', `${dataWaitWords}the volume more is missing`)
   cluster.nowMs += 3_600_000
   cluster.plan()
-  t.same([cluster.picture(db), cluster.tables.service(db)?.rollout?.phase], [['1.1 running preparing'], 'updating'])
+  t.same([cluster.tables.task(handle)?.desired, cluster.tables.service(db)?.rollout?.phase], ['ready', 'updating'])
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {

@@ -228,11 +228,16 @@ t.test('bind mounts, tmpfs, anonymous volumes and templates reach the container'
   t.match(await printed('mounts'), [/^db-1-linux bound ro tmpfs .*size=1024k,mode=750/])
   t.ok(existsSync(join(source, 'new/made')))
   t.same(
-    (await volumes.list()).items.map(({ name, node }) => [name, node]),
-    [['shared', undefined]],
+    (await volumes.list()).items.map(({ name, node }) => [name, node !== undefined]),
+    [
+      [`${source}/new@mounts.1`, true],
+      ['shared', false],
+    ],
   )
   await services.remove('mounts', { wait: true })
   await volumes.remove('shared')
+  await volumes.remove(`${source}/new`)
+  t.ok(existsSync(join(source, 'new/made')), 'a directory is only forgotten')
 })
 
 t.test('each slot follows its volume, also one that the engine had before', async (t) => {
