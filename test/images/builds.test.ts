@@ -1,6 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { type CacheRecord, cacheBytesMax, type Generation, planCache } from '../../lib/drivers/docker/build/cache-plan.js'
+import {
+  type CacheRecord,
+  cacheBytesMax,
+  type Generation,
+  isWorthAFlush,
+  planCache,
+} from '../../lib/drivers/docker/build/cache-plan.js'
 import { chooseBuilder, mayRetryClassic, platformArgs } from '../../lib/drivers/docker/build/choose-builder.js'
 import { encode, Message } from '../../lib/drivers/docker/build/protobuf.js'
 import { Trace } from '../../lib/drivers/docker/build/trace.js'
@@ -84,4 +90,24 @@ t.test('builds under ever new tags are bounded in size and in number', async (t)
 t.test("only the classic builder's stages of the last build stay", async (t) => {
   const first = planCache([], { image, startedAtMs: 0, stages: ['same', 'old'] }, [])
   t.same(planCache(first.generations, { image, startedAtMs: 1, stages: ['same', 'new'] }, []).stages, ['old'])
+})
+
+t.test("containerd's store is trimmed only when much is superseded", async (t) => {
+  const records = Array.from({ length: 1_000 }, (_, at) => ({ ID: `${at}`, Type: '', Size: at < 2 ? 2 ** 30 : 1, CreatedAt: '' }))
+  const between = (from: number, to: number) =>
+    isWorthAFlush(
+      records.slice(from, to).map(({ ID }) => ID),
+      records.slice(0, to),
+    )
+  t.same(
+    [
+      between(1, 900),
+      between(0, 2),
+      isWorthAFlush(
+        records.map(({ ID }) => ID),
+        [],
+      ),
+    ],
+    [false, true, true],
+  )
 })

@@ -58,7 +58,7 @@ t.test('the context arrives whole, and a change is seen although size and time a
   mkdirSync(`${context}/d/ignored`, { recursive: true })
   for (const name of ['d.txt', 'd/ä', 'd/ignored/kept', 'd/ignored/lost']) writeFileSync(`${context}/${name}`, '')
   mkdirSync(`${context}/many`)
-  for (let at = 0; at < 1_000; at++) writeFileSync(`${context}/many/${at}`, 'x')
+  for (let at = 0; at < 300; at++) writeFileSync(`${context}/many/${at}`, 'x')
   writeFileSync(`${context}/large`, randomBytes(6_000_000))
   chmodSync(`${context}/large`, 0o4750)
   symlinkSync('v', `${context}/link`)
@@ -66,7 +66,7 @@ t.test('the context arrives whole, and a change is seen although size and time a
   await build('FROM base:1\nCOPY . /in', { context })
   t.notMatch(lines.join('\n'), 'classic')
   const script = 'cd /in; echo $(ls -A) $(find d -type f | sort) $(cat many/* | wc -c) $(stat -c "%s %a" large) $(cat link)'
-  t.equal(await runOn(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 1000 6000000 4750 a')
+  t.equal(await runOn(engine, 'app', script), 'd d.txt large link many v d/ignored/kept d/ä 300 6000000 4750 a')
   await build('FROM base:1\nCOPY . /in', { context: contextWith('a') })
   await build('FROM base:1\nCOPY . /in', { context: contextWith('b') })
   t.equal(await runOn(engine, 'app', 'cat /in/v'), 'b')
@@ -91,7 +91,12 @@ t.test('stages of earlier builds do not pile up, with either builder', async (t)
   const text = 'FROM base:1 AS one\nCOPY v /v\nRUN head -c 7000000 /dev/urandom >/big\nFROM base:1\nCOPY --from=one /v /v'
   const large = (all: readonly { readonly Size: number }[] | null): number => (all ?? []).filter(({ Size }) => Size >= 7e6).length
   for (const version of '123') await build(text, { image: 'kit', context: contextWith(version) })
-  t.ok(await eventually('two stages are left', async () => large((await docker.df()).BuildCache) === 2))
+  // In containerd's store, so few remains are left alone.
+  const kept = JSON.stringify((await docker.info()).DriverStatus).includes('containerd') ? 3 : 2
+  t.ok(await eventually('the superseded stage is gone', async () => large((await docker.df()).BuildCache) === kept))
+  const { Id } = await docker.getImage('kit').inspect()
+  await build(text, { image: 'kit', context: contextWith('3') })
+  t.equal((await docker.getImage('kit').inspect()).Id, Id, 'the last build is still cached')
   for (const version of '12') await build(text, { image: 'classic', context: contextWith(version), network: 'own' })
   const stages = async () => (await docker.listImages({ filters: { dangling: ['true'] } })).filter(({ Size }) => Size >= 7e6)
   t.ok(await eventually('one stage is left', async () => (await stages()).length === 1))

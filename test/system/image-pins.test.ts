@@ -75,17 +75,11 @@ function specOf(name: string, image: string, task: Partial<ServiceSpec['task']> 
 
 /** Resolves when the node has removed an image that lost its last service now, and so has looked at all others. */
 async function untilPruned(): Promise<void> {
-  const { image } = await images.build({
-    context: lab.dir(),
-    image: 'bait',
-    dockerfileInline: `FROM scratch\nENV A=${Math.random()}\nCOPY . /`,
-  })
-  const { Id } = await docker.getImage(image).inspect()
-  await services.create({ ...specOf('bait', image), mode: { replicas: 0 } })
-  await eventually('the bait is removed', async () => {
-    await services.remove('bait').catch(() => undefined)
-    return !(await docker.listImages()).some((each) => each.Id === Id)
-  })
+  const image = `${registry.address}/bait`
+  const digest = await release(image, 'bait')
+  await services.create(specOf('bait', image), wait)
+  await services.remove('bait', wait)
+  await eventually('the bait is removed', async () => !JSON.stringify(await docker.listImages()).includes(digest))
 }
 
 t.test(

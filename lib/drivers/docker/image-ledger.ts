@@ -1,4 +1,5 @@
-import { type Engine, ignoring } from './engine.js'
+import { abortable } from '../../base/abort.js'
+import { type Engine, ignoring, statusOf } from './engine.js'
 import { isForeign, isMark, KeepList, type ListedImage, markOf, marksOf, namesOf, namesToDelete, noteOf } from './image-marks.js'
 import { inspectImage, tagImage } from './image-requests.js'
 
@@ -24,7 +25,8 @@ export class ImageLedger {
 
   /** Runs a pull, build or push of `name`, and marks the names that it added. An image that a user already had gets no mark. */
   async bring<T>(engine: Engine, name: string, holdMs: number, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    const before = await engine.read<readonly ListedImage[]>('/images/json', { signal })
+    await abortable(this.#pruning, signal, 'pull')
+    const before = await listImages(engine, signal)
     const result = await work()
     const image = await inspectImage(engine, name, signal)
     if (image === undefined) throw new Error('the engine reported success, but does not have the image')
@@ -32,8 +34,9 @@ export class ImageLedger {
     const was = before.find(({ Id }) => Id === image.Id)
     if (was !== undefined && isForeign(was)) return result
     const known = was === undefined ? [] : namesOf(was)
-    for (const added of [name, ...namesOf(image).filter((each) => !isMark(each) && !known.includes(each))])
-      await tagImage(engine, image.Id, markOf(this.#cluster(), image.Id, added), signal)
+    // containerd's store derives `NAME@ID` from a tag, and drops it with the tag.
+    const others = namesOf(image).filter((each) => !isMark(each) && !known.includes(each) && !each.endsWith(`@${image.Id}`))
+    for (const added of [name, ...others]) await tagImage(engine, image.Id, markOf(this.#cluster(), image.Id, added), signal)
     return result
   }
 
@@ -47,7 +50,7 @@ export class ImageLedger {
   async #prune(engine: Engine, keep: KeepList, signal: AbortSignal): Promise<boolean> {
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
-    for (const image of await engine.read<readonly ListedImage[]>('/images/json', { signal })) {
+    for (const image of await listImages(engine, signal)) {
       const reason = keep.reasonFor(image)
       if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
         await tagImage(engine, image.Id, noteOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
@@ -58,6 +61,20 @@ export class ImageLedger {
       else for (const name of names) await untag(engine, image.Id, name, signal)
     }
     return isDone
+  }
+}
+
+/** `docker image prune` removes one image after another, so a single repeat would often meet the next removal. */
+const listTriesMax = 8
+
+/** With containerd's store, the whole list fails if an image is removed meanwhile. */
+async function listImages(engine: Engine, signal: AbortSignal): Promise<readonly ListedImage[]> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await engine.read('/images/json', { signal })
+    } catch (error) {
+      if (statusOf(error) === undefined || tries === listTriesMax) throw error
+    }
   }
 }
 

@@ -5,7 +5,7 @@ import { addAbortSignal } from 'node:stream'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import { type Credentials, dockerHub } from '../../model/image.js'
-import { type Engine, type EngineRequest, ignoring } from './engine.js'
+import { type Engine, type EngineRequest, type EngineSetup, ignoring } from './engine.js'
 
 /** One line of the engine's answer to a pull, push or build. */
 export interface EngineEvent {
@@ -50,6 +50,11 @@ export function inspectImage(
   signal: AbortSignal,
 ): Promise<Dockerode.ImageInspectInfo | undefined> {
   return engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
+}
+
+export async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<boolean> {
+  const { DriverStatus } = await engine.read<EngineSetup>('/info', { signal })
+  return (DriverStatus ?? []).some(([, value]) => value === 'io.containerd.snapshotter.v1')
 }
 
 export async function tagImage(engine: Engine, id: string, mark: string, signal: AbortSignal): Promise<void> {

@@ -6,13 +6,13 @@ import type { Assigned } from '../driver.js'
 import type { EngineStore, EngineStoreHost, HostProblem } from '../engine-store.js'
 import { Builds } from './build/builds.js'
 import { BuildCache } from './build/cache.js'
-import type { Engine, EngineSetup } from './engine.js'
+import type { Engine } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
 import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
 import { variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
-import { failureOf, inspectImage, tagImage } from './image-requests.js'
+import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { inspectData } from './inspect-data.js'
 import { listSlotVolumes } from './slot-volumes.js'
 import { listVolumes, removeVolume } from './volume-mounts.js'
@@ -221,11 +221,6 @@ async function forPlatform(engine: Engine, image: ReadyImage, platform: string, 
 function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Dockerode.ImageInspectInfo {
   const [Os = '', Architecture = ''] = platform.split('/')
   return { ...info, Os, Architecture }
-}
-
-async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<boolean> {
-  const { DriverStatus } = await engine.read<EngineSetup>('/info', { signal })
-  return (DriverStatus ?? []).some(([, value]) => value === 'io.containerd.snapshotter.v1')
 }
 
 /** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */

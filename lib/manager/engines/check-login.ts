@@ -1,5 +1,4 @@
 /** Checks a login with its registry before the login is stored. */
-import { messageOf } from '../../base/errors.js'
 import type { Credentials } from '../../model/image.js'
 import type { Engines } from './engines.js'
 import { isInsecure } from './pin-image.js'
@@ -24,6 +23,7 @@ export async function checkLogin(
   // An engine may know the registry's authority, or a proxy. A worker gets the password only if the registry is there but not trusted.
   const node = engines.nodes().find(({ role }) => role === 'manager' || /certificate/i.test(refusal.why))
   if (node === undefined) return refusal
-  const failed = (error: unknown) => ({ type: 'unreachable', why: `${refusal.why}; ${messageOf(error)}` })
-  return (await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(failed)) ?? undefined
+  // A node that cannot be asked adds nothing to the leader's own reason.
+  const second = await engines.ask(node.id, 'checkLogin', { registry, credentials }, withinMs).catch(() => refusal)
+  return second?.type === 'unreachable' ? refusal : (second ?? undefined)
 }

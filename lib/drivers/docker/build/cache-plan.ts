@@ -73,3 +73,15 @@ export function planCache(
   }
   return plan
 }
+
+/** Sooner, most deploys would build everything again. Later, small disks would fill. */
+const flushAt = { bytes: 2 * 1024 ** 3, records: 1_000 }
+
+/**
+ * With containerd's store, the removal of any record makes BuildKit forget all its results (seen on Docker 26 and 28). Each next
+ * build then gives a new image, which replaces its service's tasks. So superseded records are gathered first.
+ */
+export function isWorthAFlush(superseded: readonly string[], records: readonly CacheRecord[]): boolean {
+  const ids = new Set(superseded)
+  return ids.size >= flushAt.records || records.reduce((sum, { ID, Size }) => sum + (ids.has(ID) ? Size : 0), 0) >= flushAt.bytes
+}

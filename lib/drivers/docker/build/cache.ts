@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { limited } from '../../../base/limited.js'
 import { type Engine, ignoring } from '../engine.js'
 import { namesOf } from '../image-marks.js'
-import { inspectImage } from '../image-requests.js'
-import { type CacheRecord, type Generation, planCache } from './cache-plan.js'
+import { hasContainerdStore, inspectImage } from '../image-requests.js'
+import { type CacheRecord, type Generation, isWorthAFlush, planCache } from './cache-plan.js'
 
 const fileName = 'builds.json'
 
@@ -25,9 +25,10 @@ export class BuildCache {
       const { BuildCache: listed } = await engine.read<{ BuildCache?: CacheRecord[] | null }>('/system/df', { query, signal })
       const { generations, records, stages } = planCache(this.#generations ?? (await this.#load()), build, listed ?? [])
       await this.#save(generations)
-      // The filter takes one value, which is a regular expression.
+      // The filter takes one value, which is a regular expression. `all` includes the records that share a layer with an image.
       const filters = JSON.stringify({ id: [`^(${records.join('|')})$`] })
-      if (records.length > 0) await engine.call('POST', '/build/prune', { query: { filters }, signal })
+      const isDue = records.length > 0 && (isWorthAFlush(records, listed ?? []) || !(await hasContainerdStore(engine, signal)))
+      if (isDue) await engine.call('POST', '/build/prune', { query: { filters, all: true }, signal })
       const gone = new Set<string>()
       for (const id of stages) if (await removeStage(engine, id, signal)) gone.add(id)
       await this.#save(generations.map((each) => ({ ...each, stages: each.stages.filter((id) => !gone.has(id)) })))
