@@ -118,8 +118,7 @@ function beginUpdates(course: Course, tally: Tally, resting: Resting): Moves['be
     return [...bySlot.values()].sort((a, b) => a.slot.number - b.slot.number).slice(0, count)
   }
   const untried = lowest(tally.failed)
-  return (untried.length > 0 || tally.failed.size === 0 ? untried : lowest(tally.failedAgain)).map((place) => ({
-    place,
-    specVersion,
-  }))
+  const hasRoom = untried.length < count && tally.failed.size > 0
+  const retried = hasRoom ? lowest(new Set([...tally.failedAgain, ...untried.map(({ slot }) => slot.number)])) : []
+  return [...untried, ...retried].slice(0, count).map((place) => ({ place, specVersion }))
 }

@@ -47,7 +47,7 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
     return record(course, rollout, { ...step, reason: 'no node is ready' })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
-  if (gate.state === 'wait' ? !gate.isStuck : tally.isMoving || hasMoves) {
+  if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(course, tally)) || hasMoves) {
     const reason = gate.state === 'wait' ? gate.reason : ''
     return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
@@ -58,6 +58,14 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   const endMs = stuckSinceMs + policy.progressDeadlineMs
   if (nowMs >= endMs) return halt(course, step, { reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
   return record(course, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
+}
+
+/** Crash loops keep tasks on trial. If the budget lets no further slot begin, that is no progress, and the deadline must run. */
+function isOnlyLooping({ policy }: Course, { done, down, doubled, failed, failedAgain }: Tally): boolean {
+  const allFailTwice = done === 0 && failed.size > 0 && failedAgain.size === failed.size
+  // Any other task on trial is done before the deadline.
+  const areTrialsShort = Math.max(policy.monitorMs, policy.delayMs) < policy.progressDeadlineMs
+  return policy.order === 'stop-first' && allFailTwice && down + doubled === 0 && areTrialsShort
 }
 
 /** A version that has run healthy before needs no new proof. */

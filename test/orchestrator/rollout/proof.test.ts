@@ -75,6 +75,13 @@ t.test('a global service whose new constraints suit no node is rolled back', asy
   t.strictSame([world.run().rollout.phase, world.serving], ['rolled-back', ['v1', 'v1', 'v1']])
 })
 
+t.test('crash loops that the budget cannot get past end a rollout, also with continue', async (t) => {
+  const shape = { replicas: 3, update: { onFailure: 'continue' as const }, availability: { minRunning: 2 } }
+  const world = new World(shape, { level }).deploy('crashes').run(0)
+  world.observe(world.running(world.id)[1] as Task, 'failed')
+  t.match(world.run().rollout, { phase: 'paused', reason: /no progress/ })
+})
+
 t.test('labels and replicas resume no rollout that a failure has paused', async (t) => {
   const world = new World({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level }).deploy('hangs').run()
   t.strictSame(world.deploy('hangs', { labels: { a: '1' } }).run().serving, ['v1', 'v1', 'v1'])
