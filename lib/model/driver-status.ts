@@ -2,7 +2,7 @@
 import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 
-/** Ends the trouble of a driver whose peer may not open the engine's socket. */
+/** Ends the trouble of a driver whose peer may not open the engine's socket. `drivers/docker/engine` writes these words. */
 export const closedSocketWords = 'refuses this user; add the user to the group docker'
 
 /** Begins the `namesObstacle` of a node whose containers resolve no name at all. */

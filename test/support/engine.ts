@@ -193,6 +193,15 @@ export class TestEngine {
     if (this.#process !== undefined) await end(this.#process, signal)
   }
 
+  async hasContainerdStore(): Promise<boolean> {
+    return JSON.stringify((await this.docker.info()).DriverStatus).includes('containerd')
+  }
+
+  /** With containerd's store, the engine fails to list its images while one is being removed. */
+  images(filters: Record<string, string[]> = {}): Promise<Dockerode.ImageInfo[]> {
+    return eventually('the engine lists its images', () => this.docker.listImages({ filters }).catch(() => undefined))
+  }
+
   /** All containers, volumes and networks, except the engine's predefined networks. */
   async leftovers(): Promise<string[]> {
     const { docker } = this

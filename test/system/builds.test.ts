@@ -9,7 +9,7 @@ import { publish, runOn } from '../support/engine-cli.js'
 const lab = await enterLab()
 const login = { username: 'ci', password: 'secret' }
 const [engine, registry] = await Promise.all([
-  lab.startEngine({ flags: ['--insecure-registry=10.99.0.254:5000'] }),
+  lab.startEngine({ flags: ['--insecure-registry=http://10.99.0.254:5000'] }),
   lab.startRegistry({ user: 'ci', password: 'secret' }),
 ])
 const { docker } = engine
@@ -89,16 +89,17 @@ t.test('what only the classic builder can do still builds, and a failed command 
 t.test('stages of earlier builds do not pile up, with either builder', async (t) => {
   await docker.createNetwork({ Name: 'own' })
   const text = 'FROM base:1 AS one\nCOPY v /v\nRUN head -c 7000000 /dev/urandom >/big\nFROM base:1\nCOPY --from=one /v /v'
-  const large = (all: readonly { readonly Size: number }[] | null): number => (all ?? []).filter(({ Size }) => Size >= 7e6).length
+  const large = (all: readonly { readonly Description: string }[] | null): number =>
+    (all ?? []).filter(({ Description }) => Description.includes('urandom')).length
   for (const version of '123') await build(text, { image: 'kit', context: contextWith(version) })
   // In containerd's store, so few remains are left alone.
-  const kept = JSON.stringify((await docker.info()).DriverStatus).includes('containerd') ? 3 : 2
+  const kept = (await engine.hasContainerdStore()) ? 3 : 2
   t.ok(await eventually('the superseded stage is gone', async () => large((await docker.df()).BuildCache) === kept))
   const { Id } = await docker.getImage('kit').inspect()
   await build(text, { image: 'kit', context: contextWith('3') })
   t.equal((await docker.getImage('kit').inspect()).Id, Id, 'the last build is still cached')
   for (const version of '12') await build(text, { image: 'classic', context: contextWith(version), network: 'own' })
-  const stages = async () => (await docker.listImages({ filters: { dangling: ['true'] } })).filter(({ Size }) => Size >= 7e6)
+  const stages = async () => (await engine.images({ dangling: ['true'] })).filter(({ Size }) => Size >= 7e6)
   t.ok(await eventually('one stage is left', async () => (await stages()).length === 1))
 })
 

@@ -79,7 +79,7 @@ async function untilPruned(): Promise<void> {
   const digest = await release(image, 'bait')
   await services.create(specOf('bait', image), wait)
   await services.remove('bait', wait)
-  await eventually('the bait is removed', async () => !JSON.stringify(await docker.listImages()).includes(digest))
+  await eventually('the bait is removed', async () => !JSON.stringify(await engine.images()).includes(digest))
 }
 
 t.test(

@@ -148,7 +148,7 @@ t.test('replicas keep the digest of the deploy when the tag moves, and only a no
   await eventually('the unneeded image is removed', async () => !(await has(two, other.image)))
   t.ok(await has(two, v1.image), 'the previous version keeps its image')
   await services.remove('web')
-  await eventually('the second engine is empty', async () => (await two.docker.listImages()).length === 0)
+  await eventually('the second engine is empty', async () => (await two.images()).length === 0)
   await eventually('the built images are removed', async () => !(await has(one, v1.image)) && !(await has(one, v2.image)))
   t.ok(await has(one, 'base:1'), 'an imported image stays')
 })
@@ -206,7 +206,9 @@ t.test('an image that only one engine has runs there without any registry, and a
   await services.update('local', () => spec)
   t.same(await printed('local'), ['b'])
   await services.remove('local')
-  t.notMatch(readFileSync(join(one.dir, 'log'), 'utf8'), 'registry-1.docker.io')
+  // With containerd's store, the Hub was asked whether it has the digest of the imported base image.
+  const asked = (await one.hasContainerdStore()) ? /registry-1\.docker\.io.*homemade/ : 'registry-1.docker.io'
+  t.notMatch(readFileSync(join(one.dir, 'log'), 'utf8'), asked)
 })
 
 t.test('bind mounts, tmpfs, anonymous volumes and templates reach the container', async (t) => {

@@ -7,7 +7,6 @@ import { inspect } from 'node:util'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { closedSocketWords } from '../../model/driver-status.js'
 
 export { findEngineSocket } from './socket.js'
 
@@ -258,7 +257,7 @@ export class Engine {
     const said = messageOf(cause).replace(/^\(HTTP code \d+\) unexpected - /, '')
     if (statusCode !== undefined) return Object.assign(new Error(said.trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
-    const problem = code === 'EACCES' ? closedSocketWords : 'is down; start it'
+    const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'
     const words = `the Docker engine at ${this.socket} ${problem}`
     return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
   }
