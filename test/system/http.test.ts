@@ -98,6 +98,10 @@ t.test('malformed and oversized requests are refused and counted', async (t) => 
   for (const [request, status] of [
     ['nonsense', 400],
     ['GET /api/../x HTTP/1.1\r\nHost: web.test', 400],
+    ['GET /api/..%2Fadmin HTTP/1.1\r\nHost: x.apps.test', 400],
+    ['GET /api/a%2f%2e%2e%5cadmin HTTP/1.1\r\nHost: x.apps.test', 400],
+    ['GET /api/group%2F..name HTTP/1.1\r\nHost: x.apps.test\r\nConnection: close', 200],
+    ['GET /file/..%2Fname HTTP/1.1\r\nHost: web.test\r\nConnection: close', 200],
     [`${post}Host: web.test`, 400],
     [`${post}Content-Length: 1\r\nTransfer-Encoding: chunked`, 400],
     [`${post}X: ${'x'.repeat(17_000)}`, 431],

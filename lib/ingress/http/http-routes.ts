@@ -12,7 +12,7 @@ import type { Wanted } from '../proxy/listeners.js'
 import { Exchange, type ExchangeWorld } from './exchange.js'
 import { Front, reply } from './front.js'
 import { IdlePool } from './idle-pool.js'
-import { type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
 
 type Scheme = keyof HttpPorts
 
@@ -119,7 +119,7 @@ export class HttpRoutes implements ProxyPart {
     const entry = target && this.#index.find(target.host, target.path)
     const challenge = target && this.#challenges.get(target.host)
     counters.add('requests')
-    if (target === undefined) {
+    if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
       counters.add('malformed_requests')
       reply(response, 400, 'the host or path of the request is malformed\n', { Connection: 'close' })
     } else if (challenge?.path === target.path) {

@@ -24,6 +24,8 @@ const targetForm = /^(?:https?:\/\/([^/?#]*))?(\/[^?#]*)?(\?.*)?$/i
 const authorityForm = /^(?:[-\w.]{0,254}|\[[0-9a-f:.]{2,45}\])(?::\d{0,5})?$/i
 /** A task could resolve `/public/../admin` to a path that its route does not cover. Clients remove such segments themselves. */
 const dotSegment = /[/\\](?:\.|%2e){1,2}(?:[/\\;]|$)/i
+/** nginx and others decode an escaped slash before they resolve dot segments. */
+const escapedDotSegment = /(?:[/\\]|%2f|%5c)(?:\.|%2e){2}(?:[/\\;]|%2f|%5c|$)/i
 const hopByHop = /^(?:connection|keep-alive|proxy-connection|proxy-authorization|te|trailer|transfer-encoding|upgrade)$/
 /** Set by the proxy alone. CGI-style servers read `_` as `-`. */
 const replaced = /^(?:host|expect|forwarded|x[-_]forwarded[-_].*|x[-_]real[-_]ip)$/
@@ -34,6 +36,11 @@ export function readTarget({ url = '', headers, rawHeaders }: Head): Target | un
   const hosts = rawHeaders.filter((name, index) => index % 2 === 0 && name.toLowerCase() === 'host')
   if (whole === undefined || hosts.length > 1 || !authorityForm.test(authority) || dotSegment.test(path)) return undefined
   return { authority, host: plainHost(authority), path, query }
+}
+
+/** Whether a task could resolve the path to one outside the route's prefix. Below `/`, an escaped `../` may be ordinary data. */
+export function mayLeave(prefix: string, path: string): boolean {
+  return prefix !== '/' && escapedDotSegment.test(path)
 }
 
 export function hasBody({ headers }: Pick<Head, 'headers'>): boolean {
