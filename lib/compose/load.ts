@@ -69,6 +69,9 @@ const standardInput = '-'
 /** Paths of pipes and devices, as `/dev/stdin` and those of `<(…)`. */
 const deviceForm = /^\/(?:dev|proc)\//
 
+/** Many definitions can name one file, and each is read and sent to the managers. */
+const payloadsBytesMax = 64 * 2 ** 20
+
 /**
  * Reads a stack file, or several as one: a later file adds to the ones before, and wins. Also reads what they refer to: `.env`, env files,
  * files that services extend, and the files of secrets and configs. Relative paths start at the directory of the first file.
@@ -81,8 +84,16 @@ export async function loadStack(file: string | readonly string[], options: LoadS
   const { read = readFileOrStdin } = options
   const parsed = await parseFiles(file, options)
   const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }
+  let totalBytes = 0
   for (const kind of ['secret', 'config'] as const)
-    for (const payload of parsed[`${kind}s`]) payloads[`${kind}s`].push(await readPayload(kind, payload, parsed.findings, read))
+    for (const desired of parsed[`${kind}s`]) {
+      if (totalBytes > payloadsBytesMax) break
+      const payload = await readPayload(kind, desired, parsed.findings, read)
+      payloads[`${kind}s`].push(payload)
+      totalBytes += payload.data.length
+      const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
+      if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
+    }
   return { ...accepted(parsed), ...payloads }
 }
 

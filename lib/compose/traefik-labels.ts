@@ -38,8 +38,8 @@ export function itemsOf(label: Label | undefined): readonly string[] {
   return (label?.value.split(',') ?? []).map((item) => item.trim()).filter((item) => item !== '')
 }
 
-/** Reads alternatives of Host, PathPrefix or both. Undefined for any other rule. */
-export function parseRule(rule: string): readonly Route[] | undefined {
+/** Reads alternatives of Host, PathPrefix or both. Undefined for any other rule. `count` is called before routes are made. */
+export function parseRule(rule: string, count: (routes: number) => void): readonly Route[] | undefined {
   const routes: Route[] = []
   for (const alternative of rule.replace(/\s/g, '').split('||')) {
     const terms = new Map<string, readonly (string | undefined)[]>()
@@ -50,8 +50,9 @@ export function parseRule(rule: string): readonly Route[] | undefined {
         return undefined
       terms.set(name, values)
     }
-    for (const host of terms.get('Host') ?? [undefined])
-      for (const path of terms.get('PathPrefix') ?? [undefined]) routes.push(defined({ host: host?.toLowerCase(), path }))
+    const [hosts, paths] = [terms.get('Host') ?? [undefined], terms.get('PathPrefix') ?? [undefined]]
+    count(hosts.length * paths.length)
+    for (const host of hosts) for (const path of paths) routes.push(defined({ host: host?.toLowerCase(), path }))
   }
   return routes
 }

@@ -1,10 +1,11 @@
 /** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
 import { hostPatterns, isBelow, type Route, routeKey } from '../model/http-route.js'
 import { pathForm } from '../model/resolve-routes.js'
+import { OverBudget } from './budget.js'
 import { type Findings, type Place, report, warn, withhold } from './notes.js'
 import { defined, unlessEmpty } from './readers.js'
 import type { FileService } from './service.js'
-import { isOff, itemsOf, type Labels, labelsOf, parseRule } from './traefik-labels.js'
+import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
 
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
@@ -13,8 +14,11 @@ const otherKnownLabel =
 /** Middlewares that do not decide who may send a request. */
 const harmlessKinds = ['redirectscheme', 'compress', 'headers', 'retry', 'stripprefix', 'stripprefixregex']
 const publicEntryPoints = ['web', 'websecure', 'http', 'https']
+const secureEntryPoint = /^(?:websecure|https)$/i
 /** Stands for a path that is not known, which any route may cover. */
 const anyPath = '*'
+/** Hosts, paths and prefixes multiply, and each result is compared with all others. A service may keep 100 routes of them. */
+const matchesMax = 1_000
 
 /** Why a router gives no route, although its rule could be one. */
 interface Restriction {
@@ -28,7 +32,12 @@ interface Router {
   readonly name: string
   readonly routes: readonly Route[]
   readonly restriction: Restriction | undefined
+  /** The label that makes the router send every client to HTTPS, so that it serves nothing itself. */
+  readonly redirect: Place | undefined
 }
+
+/** Adds to the number of matches that the labels of one service describe. */
+type Count = (matches: number, place: Place) => void
 
 export function traefikRoutes(service: FileService, findings: Findings): readonly Route[] | undefined {
   const labels = labelsOf(service)
@@ -43,7 +52,8 @@ export function traefikRoutes(service: FileService, findings: Findings): readonl
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !namesOnlyStrippers(labels, name))
       report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
   const names = new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))
-  const routers = [...names].map((name) => readRouter(service, labels, name, findings))
+  const count = counter()
+  const routers = withRedirectsRestricted([...names].map((name) => readRouter(service, labels, name, { findings, count })))
   const all = merged(routers.flatMap(({ routes }) => routes))
   const withheld = new Set<string>()
   for (const { restriction, routes } of routers) {
@@ -59,9 +69,26 @@ export function traefikRoutes(service: FileService, findings: Findings): readonl
   return unlessEmpty(open)
 }
 
-function readRouter(service: FileService, labels: Labels, name: string, findings: Findings): Router {
+function counter(): Count {
+  let total = 0
+  return (matches, place) => {
+    total += matches
+    if (total > matchesMax)
+      throw new OverBudget(
+        place,
+        `the labels combine more than ${matchesMax} hosts, paths and prefixes; write \`x-skein-routes\``,
+      )
+  }
+}
+
+function readRouter(
+  service: FileService,
+  labels: Labels,
+  name: string,
+  { findings, count }: { readonly findings: Findings; readonly count: Count },
+): Router {
   const rule = labels.get(`${name}.rule`)
-  const matches = rule && parseRule(rule.value)
+  const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.place))
   const port = portOf(labels, name)
   const obstacle =
     matches === undefined ? 'only rules of Host and PathPrefix become routes' : obstacleOf(service, labels, name, port)
@@ -70,7 +97,7 @@ function readRouter(service: FileService, labels: Labels, name: string, findings
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     return { ...match, ...defined({ port, tls: isAcme ? ('acme' as const) : undefined }) }
   })
-  const stripped = withPrefixesStripped(labels, name, routes)
+  const stripped = withPrefixesStripped(labels, name, routes, count)
   const uses = labels.get(`${name}.middlewares`)
   const unfit = stripped === undefined && uses !== undefined
   const why = 'a route can remove only its whole path, and this middleware removes something else'
@@ -80,7 +107,36 @@ function readRouter(service: FileService, labels: Labels, name: string, findings
     // A rule that cannot be read may match any request.
     restriction:
       privacyOf(labels, name, matches ?? [{ path: anyPath }]) ?? (unfit ? { place: uses.place, why, guarded: [] } : undefined),
+    redirect: redirectOf(labels, name),
   }
+}
+
+/** The label by which the router asks for TLS. */
+function tlsOf(labels: Labels, router: string): Label | undefined {
+  const tls = labels.get(`${router}.tls`)
+  return (isOff(tls) ? undefined : tls) ?? labels.get(`${router}.tls.certresolver`)
+}
+
+function redirectOf(labels: Labels, router: string): Place | undefined {
+  const uses = labels.get(`${router}.middlewares`)
+  const redirects = itemsOf(uses).some((name) => labels.has(`${middlewarePrefix(name)}redirectscheme.scheme`))
+  const isSecure = itemsOf(labels.get(`${router}.entrypoints`)).some((name) => secureEntryPoint.test(name))
+  return redirects && tlsOf(labels, router) === undefined && !isSecure ? uses?.place : undefined
+}
+
+/**
+ * A router that redirects often has a wider rule than the router that serves, and must not open the difference. If all routers
+ * redirect, TLS ends before Traefik, and they do serve.
+ */
+function withRedirectsRestricted(routers: readonly Router[]): readonly Router[] {
+  const serving = routers.filter(({ redirect }) => redirect === undefined)
+  if (serving.length === 0) return routers
+  const served = new Set(serving.flatMap(({ routes }) => routes.map(routeKey)))
+  return routers.map((router) => {
+    const routes = router.routes.filter((route) => !served.has(routeKey(route)))
+    if (router.redirect === undefined || router.restriction !== undefined || routes.length === 0) return router
+    return { ...router, routes, restriction: { place: router.redirect, why: 'this router only redirects to HTTPS', guarded: [] } }
+  })
 }
 
 function privacyOf(labels: Labels, router: string, matches: readonly Route[]): Restriction | undefined {
@@ -90,6 +146,11 @@ function privacyOf(labels: Labels, router: string, matches: readonly Route[]): R
     const guarded = matches.map((match) => ({ ...match, path: anyPath }))
     return { place: options.place, why: 'TLS options may demand a client certificate', guarded }
   }
+  // A router to `noop@internal` is the usual way to close one path of a service. With a middleware, it redirects instead.
+  const service = labels.get(`${router}.service`)
+  const closed = matches.filter(({ path = '/' }) => path !== '/')
+  if (service?.value === 'noop@internal' && closed.length > 0 && !labels.has(`${router}.middlewares`))
+    return { place: service.place, why: 'this router keeps requests from the service', guarded: closed }
   const entryPoints = labels.get(`${router}.entrypoints`)
   const other = itemsOf(entryPoints).find((name) => !publicEntryPoints.includes(name.toLowerCase()))
   if (entryPoints === undefined || other === undefined) return undefined
@@ -111,13 +172,19 @@ function merged(routes: readonly Route[]): readonly Route[] {
 }
 
 /** A prefix below a route's path becomes a route of its own. Undefined if routes cannot do what the middlewares do. */
-function withPrefixesStripped(labels: Labels, router: string, routes: readonly Route[]): readonly Route[] | undefined {
+function withPrefixesStripped(
+  labels: Labels,
+  router: string,
+  routes: readonly Route[],
+  count: Count,
+): readonly Route[] | undefined {
   const middlewares = itemsOf(labels.get(`${router}.middlewares`))
   if (middlewares.some((name) => labels.has(`${middlewarePrefix(name)}stripprefixregex.regex`))) return undefined
   const [first, ...more] = middlewares.flatMap((name) => stripperOf(labels, name) ?? [])
   if (first === undefined) return routes
   if (more.length > 0) return undefined
-  const prefixes = itemsOf(labels.get(first)).map(plainPath)
+  const prefixes = itemsOf(first).map(plainPath)
+  count(routes.length * prefixes.length, first.place)
   const result: Route[] = []
   for (const route of routes) {
     const path = plainPath(route.path ?? '/')
@@ -132,10 +199,9 @@ function withPrefixesStripped(labels: Labels, router: string, routes: readonly R
   return result
 }
 
-/** The name of the label with the middleware's prefixes, if it has one. */
-function stripperOf(labels: Labels, middleware: string): string | undefined {
-  const name = `${middlewarePrefix(middleware)}stripprefix.prefixes`
-  return labels.has(name) ? name : undefined
+/** The label with the middleware's prefixes, if it has one. */
+function stripperOf(labels: Labels, middleware: string): Label | undefined {
+  return labels.get(`${middlewarePrefix(middleware)}stripprefix.prefixes`)
 }
 
 function namesOnlyStrippers(labels: Labels, name: string): boolean {
@@ -148,9 +214,9 @@ function plainPath(path: string): string {
 
 /** Traefik has certificates in its own files, which the labels do not name. */
 function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonly Route[], findings: Findings): void {
-  const [tls, entryPoints] = [labels.get(`${name}.tls`), labels.get(`${name}.entrypoints`)]
-  const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => /^(?:websecure|https)$/i.test(each))
-  const asks = tls !== undefined && !isOff(tls) ? tls : isSecureOnly ? entryPoints : undefined
+  const entryPoints = labels.get(`${name}.entrypoints`)
+  const isSecureOnly = entryPoints !== undefined && itemsOf(entryPoints).every((each) => secureEntryPoint.test(each))
+  const asks = tlsOf(labels, name) ?? (isSecureOnly ? entryPoints : undefined)
   const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (asks === undefined || clear === undefined) return

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { parse } from 'yaml'
 import { parseDurationMs } from '../../lib/compose/duration.js'
-import { outlineStack } from '../../lib/compose/load.js'
+import { loadStack, outlineStack } from '../../lib/compose/load.js'
 
 const times = (count: number, make: (at: number) => string) => Array.from({ length: count }, (_, at) => make(at))
 
@@ -53,6 +53,36 @@ t.test('a small stack that expands without bound is refused with its line', asyn
       name,
     )
   t.equal((await outline({ 's.yml': `${pairs}services: {a: {image: x}}` })).services.length, 1, 'unused anchors cost nothing')
+})
+
+t.test('Traefik labels whose hosts, paths and prefixes multiply are refused with their line', async (t) => {
+  const list = (name: string) => times(2_000, (at) => `"${name}${at}"`).join()
+  const rule = 'traefik.http.routers.r.rule'
+  for (const labels of [
+    { [rule]: `Host(${list('h')}) && PathPrefix(${list('/')})` },
+    {
+      [rule]: `Host(${times(500, (at) => `"h${at}"`)})`,
+      'traefik.http.routers.r.middlewares': 's',
+      'traefik.http.middlewares.s.stripprefix.prefixes': times(500, (at) => `/${at}`).join(),
+    },
+  ])
+    await t.rejects(
+      outline({ 's.yml': JSON.stringify({ services: { a: { image: 'x', labels } } }) }),
+      /s\.yml:1 .*more than 1000 hosts/,
+    )
+})
+
+t.test('one file behind many configs is not read without bound', async (t) => {
+  const text = `services: {a: {image: x}}\nconfigs:\n${times(5_000, (at) => `  c${at}: {file: big}\n`).join('')}`
+  const big = Buffer.alloc(1_000_000)
+  let reads = 0
+  const read = async (path: string) => {
+    if (path !== '/app/big') return Buffer.from(path === '/app/s.yml' ? text : '')
+    reads++
+    return big
+  }
+  await t.rejects(loadStack('s.yml', { stack: 'shop', cwd: '/app', read }), /1 problem.*s\.yml:70 .*more than 64 MiB/s)
+  t.equal(reads, 68)
 })
 
 t.test('the including file overrides keys of an included service, whose paths stay its own', async (t) => {

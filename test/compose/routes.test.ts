@@ -74,6 +74,28 @@ t.test('only public entry points without TLS options give routes', async (t) => 
   t.notMatch(labelled('Host(`a.test`)', `${router}.tls=true`, `${router}.tls.certresolver=le`).notes, 'plain HTTP')
 })
 
+t.test('a router that serves nothing itself opens nothing', async (t) => {
+  const redirect = [
+    `${router}.entrypoints=web`,
+    `${router}.middlewares=up`,
+    'traefik.http.middlewares.up.redirectscheme.scheme=https',
+  ]
+  const secure = (rule: string) => [`${second}.rule=${rule}`, `${second}.tls.certresolver=le`]
+  const toNoop = `${second}.service=noop@internal`
+  for (const [labels, routes] of [
+    [[...redirect, ...secure('Host("a.test")')], [{ host: 'a.test', tls: 'acme' }]],
+    [[...redirect, ...secure('Host("a.test") && PathPrefix("/open")')], [{ host: 'a.test', path: '/open', tls: 'acme' }]],
+    [[...redirect, ...secure('Host("a.test") && ClientIP("10.0.0.0/8")')], undefined],
+    [[...redirect, ...secure('Host("a.test") && !PathPrefix("/admin")')], undefined],
+    [redirect, [{ host: 'a.test' }]],
+    [[`${second}.rule=Host("a.test") && PathPrefix("/admin")`, toNoop], undefined],
+    [[`${second}.rule=Host("a.test") && Path("/metrics")`, toNoop], undefined],
+    [[`${second}.rule=HostRegexp(".+")`, `${second}.middlewares=up`, redirect[2] as string, toNoop], [{ host: 'a.test' }]],
+  ] as const)
+    t.strictSame(labelled('Host(`a.test`)', ...labels).spec.routes, routes, labels.join(' '))
+  t.match(labelled('PathPrefix(`/`)', `${router}.tls.certresolver=le`).notes, 'served over plain HTTP', 'no host, no certificate')
+})
+
 t.test('StripPrefix is applied, or the router gives no route', async (t) => {
   for (const [path, prefixes, routes] of [
     ['/api', '/api', [{ path: '/api', stripPath: true }]],
