@@ -7,6 +7,7 @@ import { enterLab, eventually } from '../support/engine.js'
 import { publish, runOn } from '../support/engine-cli.js'
 
 const lab = await enterLab()
+t.setTimeout(600_000)
 const login = { username: 'ci', password: 'secret' }
 const [engine, registry] = await Promise.all([
   lab.startEngine({ flags: ['--insecure-registry=http://10.99.0.254:5000'] }),

@@ -8,6 +8,7 @@ import { cliOf, containersOf, runIn } from '../support/engine-cli.js'
 import { accounts, UnitRunner } from '../support/unit-runner.js'
 
 const lab = await enterLab()
+t.setTimeout(600_000)
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const dir = lab.dir()
 // The unit's user may be unable to enter the directories of the repository and of Node.

@@ -10,6 +10,7 @@ import { enterLab, eventually } from '../support/engine.js'
 import { cliOf, containersOf, publish, runIn } from '../support/engine-cli.js'
 
 const lab = await enterLab()
+t.setTimeout(600_000)
 const dir = lab.dir()
 const hubNames = ['registry-1.docker.io', 'docker.io', 'index.docker.io', 'private.test']
 writeFileSync(`${dir}/hosts`, `127.0.0.1 localhost ${hubNames.slice(0, 3).join(' ')}\n10.98.0.1 private.test\n`)

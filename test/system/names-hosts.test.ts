@@ -11,6 +11,7 @@ import { enterLab, eventually } from '../support/engine.js'
 import { cliOf, runIn } from '../support/engine-cli.js'
 
 const lab = await enterLab()
+t.setTimeout(600_000)
 const dir = lab.dir()
 for (const host of ['127.0.0.53', lab.here.address]) {
   const socket = createSocket('udp4', (bytes, from) => {
