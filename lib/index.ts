@@ -80,7 +80,16 @@ export type {
 } from './api/index.js'
 export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs, PastRun } from './api/job-types.js'
 export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './api/kv-types.js'
-export type { Codec, MachineInfo, Machines, ReadOptions, Replicated, Replication, StateMachine } from './api/machine-types.js'
+export type {
+  Codec,
+  CopyFault,
+  MachineInfo,
+  Machines,
+  ReadOptions,
+  Replicated,
+  Replication,
+  StateMachine,
+} from './api/machine-types.js'
 export type { DrainCall, Rollout, ServiceVersion } from './api/rollout-types.js'
 export type { SubscribeOptions, Subscription, Topics } from './api/topics/types.js'
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'

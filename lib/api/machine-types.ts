@@ -5,9 +5,10 @@ import type { Call, List } from './types.js'
 export interface Codec<C> {
   /**
    * A whole number from 1. Raise it with every change of what `apply` does, or of the format of commands or snapshots.
-   * No copy then replays commands that another version has applied.
+   * No copy then replays commands that another version has applied. Any other value, such as the '1.2.3' of a library's
+   * object, is ignored with a warning.
    */
-  readonly version?: number
+  readonly version?: number | string
   encode(command: C): Uint8Array
   /** `version` is that of the codec that encoded the command, if it had one. It is never above this codec's. */
   decode(bytes: Uint8Array, version?: number): C
@@ -67,6 +68,15 @@ export interface MachineInfo {
   readonly tailBytes: number
   /** The version of the code that applies commands now. */
   readonly version?: number
+  /** The copies that differ, have stopped or cannot take a snapshot, on the managers that answer. Absent if there are none. */
+  readonly faults?: readonly CopyFault[]
+}
+
+export interface CopyFault {
+  /** The manager's name. */
+  readonly manager: string
+  /** The error that the manager has logged. */
+  readonly message: string
 }
 
 export interface Machines {

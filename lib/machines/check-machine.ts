@@ -52,10 +52,5 @@ export function checkCodec(option: string, value: unknown): Codec<unknown> {
     throw invalidOption(option, `${option}: expected an object with codec: { encode, decode }`, undefined)
   if (types.isAsyncFunction(codec.encode) || types.isAsyncFunction(codec.decode))
     throw invalidOption(option, `${option}: its codec is async; make it synchronous`, undefined)
-  const { version } = codec
-  if (version !== undefined && !(Number.isSafeInteger(version) && version >= 1)) {
-    const got = typeof version === 'number' ? version : typeof version
-    throw invalidOption(option, `${option}: codec.version: expected a whole number from 1, got ${got}`, got)
-  }
   return codec as Codec<unknown>
 }

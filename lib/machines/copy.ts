@@ -8,6 +8,7 @@ import type { Logger } from '../base/logger.js'
 import type { Digest, Machine } from '../model/machine.js'
 import type { View } from '../store/view.js'
 import { CatchUp } from './catch-up.js'
+import { versionOf } from './codec-version.js'
 import { Digests } from './digests.js'
 import { machineFailed, wordsOf } from './failure.js'
 import { type CopyState, nextStep, type Step } from './next-step.js'
@@ -35,6 +36,8 @@ export interface CopyReport {
   readonly version: number
   /** Its peer is stopping. The copy still answers queries and writes checkpoints. */
   readonly isClosing: boolean
+  /** Why the copy has stopped, differs or cannot take a snapshot. */
+  readonly fault?: string
 }
 
 /** The state at a log index, in the pieces of a checkpoint. */
@@ -69,9 +72,13 @@ export class Copy {
   #restoreBeganMs = 0
   #isAwake = false
   #mayAdopt = false
+  /** Why the last request for a checkpoint failed. */
+  #stuck: string | undefined
   readonly #catchUp: CatchUp
   #digests = new Digests(Number.POSITIVE_INFINITY)
   #compared: Digest | undefined
+  /** The first difference since the last `restore`. */
+  #difference: SkeinError | undefined
   /** By kind of trouble. */
   readonly #loggedMs = new Map<string, number>()
 
@@ -80,7 +87,7 @@ export class Copy {
     this.machine = machine
     this.#clock = clock
     this.#logger = logger
-    this.version = machine.codec.version ?? 0
+    this.version = versionOf(machine.codec) ?? 0
     this.#waiters = new Waiters(clock)
     this.#catchUp = new CatchUp({
       clock,
@@ -97,6 +104,13 @@ export class Copy {
     if (this.#inside === 'restore' && this.#clock.now() - this.#restoreBeganMs >= briefRestoreMs) return 'restoring'
     const { type } = this.#nextStep(this.#source)
     return type === 'halt' ? 'stopped' : type === 'wait' ? 'waiting' : 'working'
+  }
+
+  /** Why this copy has stopped, or how it differs. */
+  get fault(): string | undefined {
+    const step = this.#source && this.#nextStep(this.#source)
+    if (step?.type === 'wait') return this.#stuck
+    return (step?.type === 'halt' ? this.#haltError(step) : this.#difference)?.message
   }
 
   /** True if the next command would be for this version to apply. */
@@ -236,6 +250,7 @@ export class Copy {
     // Without a version the copy goes on, because programs whose results differ harmlessly have always run.
     const error = differs(this.name, digest, this.version)
     if (this.version > 0) this.#failed = { checkpoint: checkpoint.id, error }
+    this.#difference ??= error
     this.#log('differs', error)
   }
 
@@ -249,6 +264,7 @@ export class Copy {
       return
     }
     const failure = error ?? unreplayable(record, this.version)
+    this.#stuck = wordsOf(failure)
     this.#log('waits', failure)
     this.#waiters.failAll(failure)
   }
@@ -272,7 +288,7 @@ export class Copy {
       this.#results = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
       this.#digests = new Digests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
-      this.#failed = undefined
+      this.#failed = this.#difference = this.#stuck = undefined
     } catch (cause) {
       this.#fail(record, 'restore', `restore threw: ${wordsOf(cause)}`, cause)
     }

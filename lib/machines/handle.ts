@@ -7,6 +7,7 @@ import type { MachineAnswer } from '../api/machine-verbs.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { messageBytesMax } from '../model/machine.js'
+import { versionOf } from './codec-version.js'
 import { machineFailed, wordsOf } from './failure.js'
 import type { OwnMachines } from './own-machines.js'
 import { copyPlain, decodePlain, encodePlain, plainDataWords } from './plain-data.js'
@@ -30,7 +31,7 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
     async propose(command, o) {
       const head = headOf('propose', o)
       const left = countdown(clock, head)
-      const { version } = codec
+      const version = versionOf(codec)
       const params = { name, command: encodedCommand(name, codec, command), ...(version !== undefined && { version }) }
       const { index, answer } = await caller.call('machines.propose', params, head).catch((error: unknown) => {
         const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'

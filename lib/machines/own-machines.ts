@@ -7,6 +7,7 @@ import type { Logger } from '../base/logger.js'
 import { machinesMax } from '../model/machine.js'
 import { invalidOption } from '../model/options.js'
 import type { Store } from '../store/store.js'
+import { versionWarner } from './codec-version.js'
 import { Copy, type Source } from './copy.js'
 import { type Wait, Waiters } from './waiters.js'
 
@@ -28,6 +29,7 @@ export interface Replica extends Pick<Source, 'refresh'> {
 const inUse = new WeakSet<object>()
 
 export class OwnMachines {
+  readonly warnOfVersion: ReturnType<typeof versionWarner>
   readonly #world: OwnMachinesWorld
   readonly #copies = new Map<string, Copy>()
   /** Calls that wait until a machine is named, or until a manager is attached. */
@@ -37,6 +39,7 @@ export class OwnMachines {
 
   constructor(world: OwnMachinesWorld) {
     this.#world = world
+    this.warnOfVersion = versionWarner(world.logger)
     this.#changes = new Waiters(world.clock)
   }
 
@@ -56,6 +59,7 @@ export class OwnMachines {
       throw invalidOption('name', `machine ${name}: a peer names at most ${machinesMax} machines`, name)
     const isNamed = [...this.#copies.values()].some((each) => each.machine === machine)
     if (isNamed || (this.#attached !== undefined && inUse.has(machine))) throw sharedObject(name)
+    this.warnOfVersion(name, machine.codec)
     const copy = new Copy(name, machine, this.#world)
     this.#copies.set(name, copy)
     if (this.#attached !== undefined) start(copy, this.#attached)

@@ -3,17 +3,21 @@ import { headOf } from '../api/call-options.js'
 import { readParams } from '../api/control.js'
 import type { Replicated, Replication } from '../api/machine-types.js'
 import type { Call } from '../api/types.js'
+import type { Logger } from '../base/logger.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
+import { versionWarner } from './codec-version.js'
 import { type HandleWorld, handleOf, refuseIfStopped } from './handle.js'
 
-export function replicationOver(world: HandleWorld): Replication {
+export function replicationOver(world: HandleWorld, logger: Logger): Replication {
   const { caller, own } = world
+  const warnOfVersion = own?.warnOfVersion ?? versionWarner(logger)
   return {
     async replicate<C, R, Q, A>(name: string, machine: unknown, o?: Call) {
       checkName('replicate', name)
       const head = headOf('replicate', o)
       const codec = checkCodec(`replicate ${name}`, machine)
       refuseIfStopped(world, name)
+      warnOfVersion(name, codec)
       if (isWhole(machine)) {
         const whole = checkMachine(`replicate ${name}`, machine)
         own?.add(name, whole)

@@ -122,7 +122,7 @@ class RunningPeer implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
     })
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
-    this.#replication = replicationOver({ caller, clock, own: this.#state.machines })
+    this.#replication = replicationOver({ caller, clock, own: this.#state.machines }, options.logger)
     this.#nodesAsSelf = clusterOver(
       inNameOf(() => this.id, caller),
       this.#state.clock,

@@ -15,7 +15,7 @@ const json = {
 
 /** One release of the app. Its `apply` keeps `fee` of each amount. */
 interface Code {
-  readonly version?: number
+  readonly version?: number | string
   readonly fee: number
 }
 
@@ -157,8 +157,20 @@ t.test('a first version takes over the state of code without one', async (t) => 
   await using client = await connect(cluster.join, { logger: silentLogger })
   const early = await client.replicate('till', { codec: { ...json, version: 2 } })
   await t.rejects(early.propose(1), { code: 'ERR_SKEIN_PRECONDITION', message: /has version 2, and no manager/ })
-  for (const version of [0, 1.5, '2'])
-    await t.rejects(client.replicate('till', { codec: { ...json, version: version as number } }), { message: /codec\.version/ })
+})
+
+t.test('a version that is not a whole number from 1 is ignored, with one warning for each process', async (t) => {
+  for (const version of ['1.2.3', '2', 0, 1.5]) {
+    const warnings: string[] = []
+    const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
+    const till = new Till({ version, fee: 0 })
+    await using peer = await createPeer({ machines: { till }, timing: quick, logger })
+    await using client = await connect(await peer.invite('worker'), { logger })
+    for (const each of [peer, client, peer, client]) await (await each.replicate('till', till)).propose(1)
+    t.equal(till.sum, 4)
+    t.equal((await peer.machines.list()).items[0]?.version, undefined)
+    t.equal(warnings.filter((words) => words.startsWith('machine till: codec.version is ignored')).length, 2)
+  }
 })
 
 t.test('copies without a version report a difference by name, and go on', async (t) => {
@@ -171,6 +183,48 @@ t.test('copies without a version report a difference by name, and go on', async 
   await eventually('the report', async () => cluster.errors.length > 0)
   t.match(cluster.errors, [/^machine till: copies differ: .* than it gave on m\d\./])
   t.equal(await cluster.read(other), 99)
+  await using client = await connect(cluster.join, { logger: silentLogger })
+  const faults = async () => (await client.machines.list()).items[0]?.faults
+  t.same(await faults(), [{ manager: `m${other}`, message: cluster.errors[0] }])
+  await cluster.deploy(other, plain)
+  await cluster.read(other)
+  t.equal(await faults(), undefined)
+})
+
+t.test('another manager takes the checkpoints of a leader whose snapshot throws', async (t) => {
+  await using cluster = await deployment(t, [v1, v1, v1])
+  const leader = await cluster.leader()
+  const { peer, till } = cluster.app(leader)
+  till.snapshot = () => {
+    throw new Error('out of ink')
+  }
+  t.equal(await cluster.propose(leader, 1), 1, 'the first checkpoint')
+  const listed = async () => (await peer.machines.list()).items[0]
+  t.match((await listed())?.faults, [{ manager: `m${leader}`, message: /out of ink/ }])
+  const encode = (amount: number) => Buffer.from(String(amount).padEnd(300_000))
+  const padded = await peer.replicate('till', { codec: { ...json, encode, version: 1 } })
+  await eventually('a checkpoint that is due', async () => {
+    if ((await listed())?.tailCommands === 0) return true
+    await padded.propose(0)
+    return ((await listed())?.tailCommands ?? 0) < 2
+  })
+  await cluster.deploy((leader + 1) % 3, v2)
+  t.equal(await cluster.propose((leader + 1) % 3, 100), 100, 'the checkpoint for a new version')
+})
+
+t.test('a command that the leader cannot decode is written, unless most copies reject it', async (t) => {
+  await using cluster = await deployment(t, [plain, plain, plain])
+  const leader = await cluster.leader()
+  const [second, third] = [(leader + 1) % 3, (leader + 2) % 3]
+  await cluster.propose(third, 1)
+  await Promise.all([0, 1, 2].map(cluster.read))
+  cluster.app(leader).till.isBroken = cluster.app(second).till.isBroken = true
+  await t.rejects(cluster.propose(third, 1), { detail: { step: 'decode' }, message: /nothing was written/ })
+  cluster.app(second).till.isBroken = false
+  t.same(await Promise.all([cluster.propose(third, 0), cluster.propose(second, 0)]), [1, 1])
+  t.equal(await cluster.propose(third, 1), 2)
+  const { items } = await cluster.app(third).peer.machines.list()
+  t.match(items[0]?.faults, [{ manager: `m${leader}`, message: /codec.decode threw.*has stopped/ }])
 })
 
 t.test('a leader whose restore hangs blocks nobody', async (t) => {

@@ -14,7 +14,11 @@ export function machineVerbs(
     'machines.query': (params, head) => world.machineRouter.query(params, head),
     'machines.list': async () => {
       const { machines, version } = world.store.view()
-      return { items: [...machines.all()].map(present), version, stale: false }
+      const items = [...machines.all()].map(async (machine) => {
+        const faults = await world.machineRouter.faults(machine.name)
+        return { ...present(machine), ...(faults.length > 0 && { faults }) }
+      })
+      return { items: await Promise.all(items), version, stale: false }
     },
     'machines.remove': ({ name }, head) => once(head, () => submit([{ op: 'machine.remove', name }], head)),
   }

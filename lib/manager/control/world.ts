@@ -21,7 +21,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger
-  readonly machineRouter: Pick<Router, 'propose' | 'query'>
+  readonly machineRouter: Pick<Router, 'propose' | 'query' | 'faults'>
   readonly engines: Engines
   readonly proxies: Proxies
   /** Why the last ACME order for the host failed. Only the leader knows. */

@@ -13,6 +13,8 @@ export interface CheckpointWorld {
   readonly logger: Logger
   /** Writes through the leader, and resolves once this manager's tables include the write. */
   submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted>
+  /** Asks the leader for a checkpoint by any copy that can take one. */
+  refresh(name: string): Promise<unknown>
   /** Aborts when this manager's role changes. */
   term(): AbortSignal
 }
@@ -59,13 +61,13 @@ export class Checkpoints {
 
   /** Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects. */
   look(copy: Copy): Promise<void> | undefined {
-    const { store, clock } = this.#world
+    const { store } = this.#world
     const { name } = copy
     const record = store.view().machines.get(name)
     if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
     const isDue = copy.isCurrent && (record.checkpoint === undefined || isCheckpointDue(record))
-    if (!isDue || clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)) return undefined
-    return this.#start(copy)
+    if (!isDue || this.#isResting(name)) return undefined
+    return this.#start(copy).then(() => this.#passOn(name))
   }
 
   /** Resolves once a checkpoint includes the commands from before the call, or was abandoned. @throws ERR_SKEIN_MACHINE_FAILED */
@@ -73,9 +75,18 @@ export class Checkpoints {
     const { name, lastIndex } = copy
     const isDone = (): boolean => (this.#world.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
     await this.#writing.get(name)
-    if (!isDone()) await (this.#writing.get(name) ?? this.#start(copy))
+    if (!isDone() && !this.#isResting(name)) await (this.#writing.get(name) ?? this.#start(copy))
     const why = isDone() ? undefined : this.failureOf(name)
     if (why !== undefined) throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: name, step: 'snapshot' })
+  }
+
+  #isResting(name: string): boolean {
+    return this.#world.clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)
+  }
+
+  /** If the app's snapshot has just failed here, another manager takes it. Never rejects. */
+  async #passOn(name: string): Promise<void> {
+    if (this.#isResting(name)) await this.#world.refresh(name).catch(() => undefined) // each copy logs its own failure
   }
 
   #start(copy: Copy): Promise<void> {

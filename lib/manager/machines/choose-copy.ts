@@ -41,6 +41,15 @@ export function writerOf({ version: written = 0 }: Versions, copies: readonly Ca
   return (same.find(({ state }) => state === 'working') ?? same[0] ?? adopter)?.node
 }
 
+/** The managers that can write a checkpoint instead of `writer`. A copy with a fault may differ, so it comes last. */
+export function standInsOf(writer: string, copies: readonly Candidate[]): readonly string[] {
+  const version = copies.find(({ node }) => node === writer)?.version
+  return copies
+    .filter((each) => each.node !== writer && each.state === 'working' && each.version === version)
+    .sort((a, b) => Number(a.fault !== undefined) - Number(b.fault !== undefined))
+    .map(({ node }) => node)
+}
+
 /**
  * Moves to the newer version once it has as many copies as the present one. Otherwise a deploy that kills the last old process
  * would leave commands that no copy can replay. A single canary does not take over by itself.

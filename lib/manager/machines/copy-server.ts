@@ -55,7 +55,19 @@ export class CopyServer {
 
   report(name: string): CopyReport | null {
     const copy = this.#world.machines.get(name)
-    return copy === undefined ? null : { state: copy.state, version: copy.version, isClosing: this.#closes(copy) }
+    if (copy === undefined) return null
+    const fault = copy.fault ?? this.#checkpoints.failureOf(name)
+    return { state: copy.state, version: copy.version, isClosing: this.#closes(copy), ...(fault !== undefined && { fault }) }
+  }
+
+  decode(proposal: MachineCalls['decode'][0]): MachineCalls['decode'][1] {
+    if (!this.#fits(proposal)) return null
+    try {
+      this.#world.machines.get(proposal.name)?.decode({ data: proposal.command, version: proposal.version })
+      return 'decodes'
+    } catch {
+      return 'rejects' // the proposer gets the exception of the first copy that tried
+    }
   }
 
   /** Null if this copy cannot serve, or has ceased to before it had the result. The next copy finds the command by its id. */
@@ -130,7 +142,7 @@ export class CopyServer {
     return { index, answer }
   }
 
-  #fits({ name, version = 0 }: Proposal): boolean {
+  #fits({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
     const copy = this.#world.machines.get(name)
     return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#closes(copy)
   }

@@ -54,6 +54,7 @@ export class MachineHub {
     this.#server = new CopyServer({
       ...world,
       submit: (ops, options) => this.#submit(ops, options),
+      refresh: (name) => this.#refresh(name),
       linearizable: (deadlineMs) => raft.read({ deadlineMs }),
       name: () => store.view().node(node)?.name ?? node,
     })
@@ -70,9 +71,9 @@ export class MachineHub {
 
   /** See `MachineCalls.refresh`. @throws {SkeinError} ERR_SKEIN_PRECONDITION below level 5 */
   async refresh(name: string): Promise<'done' | 'none'> {
-    const { store, clock, random } = this.#world
+    const { store, clock } = this.#world
     await levelReached(store, [{ op: 'machine.version', name, version: 1 }], clock, {})
-    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(random), deadlineMs: refreshMs })
+    return await this.#refresh(name)
   }
 
   /**
@@ -104,10 +105,16 @@ export class MachineHub {
     this.#server.stop()
   }
 
+  async #refresh(name: string): Promise<'done' | 'none'> {
+    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#world.random), deadlineMs: refreshMs })
+  }
+
   #carryOut(request: MachineRequest, head: CallHead): Promise<unknown> {
     switch (request.type) {
       case 'report':
         return Promise.resolve(this.#server.report(request.name))
+      case 'decode':
+        return Promise.resolve(this.#server.decode(request))
       case 'propose':
         return this.#server.propose(request, head)
       case 'query':

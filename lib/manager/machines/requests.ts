@@ -16,6 +16,8 @@ interface Serve {
 export interface MachineCalls {
   /** From the leader. Null if the manager lacks the machine. */
   report: [{ readonly name: string }, CopyReport | null]
+  /** Tries the copy's codec on a command, and writes nothing. Null if the copy cannot serve. */
+  decode: [MachineVerbs['machines.propose'][0], 'decodes' | 'rejects' | null]
   propose: [Serve & MachineVerbs['machines.propose'][0], MachineVerbs['machines.propose'][1] | null]
   query: [Serve & MachineVerbs['machines.query'][0], MachineAnswer | null]
   /** Writes a checkpoint that includes every command so far. */
@@ -45,6 +47,7 @@ const serve = { ...head, name: string, isLastResort: boolean }
 
 const reader = tagged('type', {
   report: named,
+  decode: object({ ...head, name: string, command: bytes, version: optional(natural) }),
   propose: object({ ...serve, command: bytes, version: optional(natural) }),
   query: object({ ...serve, message: bytes }),
   checkpoint: named,

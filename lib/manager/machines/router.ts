@@ -1,6 +1,7 @@
 /** The leader's side of an app's machines: passes each call to a working copy, which is normally its own. */
 import { countdown } from '../../api/call-options.js'
 import type { CallHead } from '../../api/control.js'
+import type { CopyFault } from '../../api/machine-types.js'
 import type { MachineAnswer, MachineVerbs } from '../../api/machine-verbs.js'
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
@@ -8,7 +9,15 @@ import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { Accepted, Store } from '../../store/index.js'
-import { type Candidate, type Choice, chooseForCommand, chooseForQuery, chooseUpgrade, writerOf } from './choose-copy.js'
+import {
+  type Candidate,
+  type Choice,
+  chooseForCommand,
+  chooseForQuery,
+  chooseUpgrade,
+  standInsOf,
+  writerOf,
+} from './choose-copy.js'
 import type { Ask, MachineCalls } from './requests.js'
 
 export interface RouterWorld {
@@ -50,8 +59,23 @@ export class Router {
     const switching = this.#switches.get(name)
     if (switching !== undefined) await this.#awaitSwitch(name, switching, left())
     const choose = (copies: readonly Candidate[]) => chooseForCommand(this.#record(name), version, copies)
-    return await this.#route(name, choose, left, (node, isLastResort) =>
-      this.#delegate(node, { ...params, isLastResort }, left()),
+    const serve = (node: string, isLastResort: boolean) => this.#delegate(node, { ...params, isLastResort }, left())
+    try {
+      return await this.#route(name, choose, left, serve)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED') || error.detail.step !== 'decode') throw error
+      const decoder = await this.#decoderOf(params)
+      if (decoder === undefined) throw error
+      return await this.#route(name, choose, left, serve, decoder)
+    }
+  }
+
+  /** Never rejects. */
+  async faults(name: string): Promise<readonly CopyFault[]> {
+    const copies = await this.#poll(name)
+    const view = this.#world.store.view()
+    return copies.flatMap(({ node, fault }) =>
+      fault === undefined ? [] : [{ manager: view.node(node)?.name ?? node, message: fault }],
     )
   }
 
@@ -77,10 +101,10 @@ export class Router {
     if (record === undefined) return 'done'
     const upgrade = chooseUpgrade(record, copies)
     if (upgrade?.type === 'switch') await this.#switch(name, upgrade)
-    else if (record.tailCommands > 0) {
+    else if (record.tailCommands > 0 || record.checkpoint === undefined) {
       const writer = writerOf(record, copies)
       if (writer === undefined) return 'none'
-      await this.#world.ask(writer, 'checkpoint', { name }, this.#head(checkpointMs))
+      await this.#checkpoint(name, writer)
     }
     return 'done'
   }
@@ -90,6 +114,7 @@ export class Router {
     choose: (copies: readonly Candidate[]) => Choice,
     left: () => CallHead,
     serve: (node: string, isLastResort: boolean) => Promise<T | null>,
+    first = this.#world.node,
   ): Promise<T> {
     const { node: self, others } = this.#world
     const attempt = (node: string): Promise<T | null> =>
@@ -98,7 +123,7 @@ export class Router {
         throw error
       })
     const known = this.#servers.get(name)
-    let answer = await attempt(self)
+    let answer = await attempt(first)
     if (answer === null && known !== undefined && others().includes(known)) answer = await attempt(known)
     let lastResort = self
     for (let choices = 0; answer === null && choices < choicesMax; choices++) {
@@ -135,6 +160,29 @@ export class Router {
     }
   }
 
+  /** The manager that takes a command which the serving copy cannot decode. Never rejects. */
+  async #decoderOf(params: MachineCalls['decode'][0]): Promise<string | undefined> {
+    const { node: self, others, ask } = this.#world
+    const nodes = [self, ...others()]
+    const verdicts = await Promise.all(nodes.map((node) => ask(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
+    const [able, unable] = [nodes.filter((_, at) => verdicts[at] === 'decodes'), verdicts.filter((each) => each === 'rejects')]
+    // The command stops each copy that rejects it, so a single canary must not outvote the other copies.
+    return able.length >= unable.length ? able[0] : undefined
+  }
+
+  /** If the writer's snapshot fails, the other working copies of its version try in turn. */
+  async #checkpoint(name: string, writer: string): Promise<void> {
+    const write = (node: string) => this.#world.ask(node, 'checkpoint', { name }, this.#head(checkpointMs))
+    try {
+      await write(writer)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) throw error
+      for (const node of standInsOf(writer, await this.#poll(name)))
+        if ((await write(node).catch(() => undefined)) !== undefined) return
+      throw error
+    }
+  }
+
   /** Never rejects. */
   #poll(name: string): Promise<readonly Candidate[]> {
     const { node: self, others, ask } = this.#world
@@ -147,11 +195,11 @@ export class Router {
 
   /** Commands wait meanwhile, so that the tail stays empty. If one slips in, the version stays and the caller chooses again. */
   #switch(name: string, { version, writer }: Extract<Choice, { type: 'switch' }>): Promise<void> {
-    const { store, ask } = this.#world
+    const { store } = this.#world
     return shared(this.#switches, name, async () => {
       if (writer !== undefined) {
         await store.barrier()
-        await ask(writer, 'checkpoint', { name }, this.#head(checkpointMs))
+        await this.#checkpoint(name, writer)
       }
       await store.submit([{ op: 'machine.version', name, version }], { by: 'leader' }).catch((error: unknown) => {
         if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'machine') throw error

@@ -62,7 +62,7 @@ export async function connect(
   return {
     ...cluster,
     ...coordinator.api,
-    ...replicationOver({ caller, clock: systemClock }),
+    ...replicationOver({ caller, clock: systemClock }, logger),
     stop,
     [Symbol.asyncDispose]: stop,
   }
