@@ -32,7 +32,7 @@ export interface Rollout {
 export interface ServiceVersion {
   readonly specVersion: number
   readonly isCurrent: boolean
-  /** Absent for the current version. `unproven`: the version was replaced before it had run healthy and reached all slots. */
+  /** Absent for the current version. `unproven`: the version was replaced before it had passed its trial in all slots. */
   readonly verdict?: 'good' | 'failed' | 'unproven'
   readonly replacedAt?: Date
   readonly image?: string

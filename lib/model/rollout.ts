@@ -87,7 +87,7 @@ export const keptVersionsMax = 5
 export interface KeptVersion {
   readonly specVersion: number
   readonly replacedAtMs: number
-  /** `unproven`: the version was replaced before it had run healthy and reached all slots. */
+  /** `unproven`: the version was replaced before it had passed its trial in all slots. */
   readonly verdict: 'good' | 'failed' | 'unproven'
   /** The service's `restartedVersion` at that time, or 0. */
   readonly restartedVersion: number

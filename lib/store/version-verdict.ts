@@ -1,6 +1,6 @@
 /** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
 import { levelOf } from '../model/level.js'
-import { defaultMonitorMs, hasEnded, isProven, type KeptVersion } from '../model/rollout.js'
+import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood } from '../model/rollout.js'
 import type { Service } from '../model/service.js'
 import { endedWithNode, stoppedMessage, wasDisplaced } from '../model/task.js'
 import { sharesOf } from './census.js'
@@ -21,8 +21,10 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
     (task) =>
       task.specVersion >= first && !endedWithNode(task) && !wasDisplaced(task) && !task.message.startsWith(stoppedMessage),
   )
-  // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts.
-  const latestMs = hasFailed ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
+  // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
+  // an earlier version was good, because a rollback would prefer this version to it.
+  const mustLast = hasFailed || lastGood(service.kept) !== undefined
+  const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
   if (runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'

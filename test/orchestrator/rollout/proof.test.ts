@@ -65,6 +65,13 @@ t.test('a first version is good only if it has run', async (t) => {
   t.strictSame(verdicts(restored.deploy('v2')), ['good'], 'the proof outlives the tasks')
 })
 
+t.test('a version that is replaced during its trial does not displace the last good version', async (t) => {
+  const world = new World({ replicas: 1 }, { level }).deploy('v2').run(2_000)
+  t.strictSame(world.serving, ['v2'])
+  world.deploy('crashes').run()
+  t.strictSame([verdicts(world), world.serving], [['good', 'unproven', 'failed'], ['v1']])
+})
+
 t.test('below level 5 versions are judged as older managers judge them', async (t) => {
   const world = new World({ replicas: 0 }, { level: 4 }).deploy('v2')
   t.strictSame([verdicts(world), new World({}, { level: 4 }).web.provenVersion], [['good'], undefined])
