@@ -253,7 +253,7 @@ export function clusterOver(
       warnings.bareNumber('follow', o, 'timeoutMs')
       refuseUnknown('follow', o, followOptions)
       for (const goal of goals)
-        refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun'])
+        refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun', 'awaitsProof'])
       return follow(caller, clock, goals, o)
     },
     async why(url, o) {

@@ -104,6 +104,8 @@ class GoalTracker {
   /** When a rollout was last seen under way. The leader ends every rollout, so no limit applies until then. */
   #rollingAtMs = Number.NEGATIVE_INFINITY
   #hasSeenRollout = false
+  /** A trial that may outlast `patienceMs`, and so is added to it. */
+  #proofMs: number | undefined
   /** The last reading of the service's tasks, and until when it may serve again. */
   #reading: { readonly tasks: TaskReading; readonly specVersion: number; readonly untilMs: number } | undefined
   /** Since when the observed state has matched the goal. */
@@ -200,7 +202,8 @@ class GoalTracker {
 
   get #endMs(): number {
     if (this.#timeoutMs !== undefined) return this.#beganMs + this.#timeoutMs
-    return Math.min(Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax, this.#advancedMs + patienceMs)
+    const endMs = Math.min(Math.max(this.#beganMs, this.#rollingAtMs) + deadlineMsMax, this.#advancedMs + patienceMs)
+    return endMs + (this.#proofMs ?? 0)
   }
 
   readonly #head = (): CallHead => ({
@@ -226,8 +229,11 @@ class GoalTracker {
     const { items, stale, atMs } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? patienceMs) / 3
-    const ownMs = this.#monitorMs ?? (policyMs === undefined && shortMs < trialMs ? shortMs : undefined)
+    const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
+    const ownMs = this.#monitorMs ?? (isShort ? shortMs : undefined)
     this.#hasSeenRollout ||= isUnderWay(service.rollout)
+    // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling, unless the goal asks for it.
+    this.#proofMs = goal.awaitsProof && service.rollout === undefined ? policyMs : undefined
     // The rollout's own end is the better answer, so a short timeout cuts its last wait only at the last polls.
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
@@ -239,8 +245,7 @@ class GoalTracker {
       outlook,
       isStale: stale,
       leaderMs: atMs,
-      // A longer `update.monitorMs` applies to rollouts only, not to creating or scaling.
-      monitorMs: ownMs ?? Math.min(policyMs ?? trialMs, trialMs),
+      monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
       failure,
       describe: (afterMs) =>
         notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),

@@ -5,8 +5,10 @@ import type { Goal, Service } from './types.js'
 /** `scale` also stands for a change of labels. Neither concerns the rollout. */
 export type ChangeKind = 'deploy' | 'scale' | 'restart'
 
+export type ServiceGoal = Extract<Goal, { type: 'converged' }>
+
 /** @param service As the change has returned it. */
-export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: Service): Goal {
+export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
   return {
     type: 'converged',
     service: id,

@@ -87,10 +87,12 @@ export function notConvergedText(
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
   const failed = lastFailure(service, tasks)
+  const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
     `${service.name}: ${running} of ${desired} run what was asked for after ${Math.round(timeoutMs)} ms` +
     (older.length === 0 ? '' : `, and ${older.length} the version before`) +
     (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
+    (isOnTrial ? ', but the trial period is not over' : '') +
     (service.why === undefined ? '' : `; ${service.why}`) +
     (kept === undefined ? '' : `; ${kept.name} is ${kept.why}`) +
     (waiting === undefined ? '' : `; slot ${waiting.slot} is ${waiting.state}: ${waiting.why}`) +

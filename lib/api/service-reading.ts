@@ -2,15 +2,16 @@
 import type { SkeinError } from '../base/errors.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { ControlCaller } from './control.js'
+import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
 import { type Outlook, outlookOfService } from './outlook.js'
 import { outlookInPause, outlookWithoutHomeless } from './outlook-excuses.js'
 import { outlookInMode } from './outlook-modes.js'
 import { failedRunError, failureOf, outlookInRollout, supersededError } from './rollout-end.js'
-import type { Goal, Service, Task } from './types.js'
+import type { Service, Task } from './types.js'
 
 export interface ServiceReading {
-  readonly goal: Extract<Goal, { type: 'converged' }>
+  readonly goal: ServiceGoal
   readonly service: Service
   readonly tasks: readonly Task[]
   /** The caller has seen this service's rollout under way. */

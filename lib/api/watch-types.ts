@@ -86,6 +86,8 @@ export type Goal =
       readonly acceptsPause?: boolean
       /** For a scheduled job, waits for the run of `specVersion` and fails with it. A restart waits like this. */
       readonly awaitsRun?: boolean
+      /** A short timeout shortens no trial, and new tasks run for all of `update.monitorMs` also outside a rollout. */
+      readonly awaitsProof?: boolean
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }

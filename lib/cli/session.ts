@@ -53,7 +53,10 @@ export class Session implements AsyncDisposable {
     const timeoutMs = options.timeout
     const timedOut = (): void =>
       this.#stopping.abort(
-        new SkeinError('ERR_SKEIN_TIMEOUT', `no answer within ${timeoutMs} ms`, { what: 'command', timeoutMs: timeoutMs ?? 0 }),
+        new SkeinError('ERR_SKEIN_TIMEOUT', `no answer within ${timeoutMs} ms; a change that was sent may still take effect`, {
+          what: 'command',
+          timeoutMs: timeoutMs ?? 0,
+        }),
       )
     this.#cancelTimer =
       timeoutMs === undefined ? () => undefined : world.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)

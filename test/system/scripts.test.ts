@@ -8,7 +8,7 @@ import { deferred } from '../../lib/base/deferred.js'
 import { processDriver } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from '../cluster/support.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 const [dir, files] = [freshDir(t), freshDir(t)]
 const peer = await startPeer(t, { dir, drivers: [processDriver()] })
 const { services } = peer
@@ -72,6 +72,7 @@ await t.test('the JSON of an update shows the end of its rollout, and a plan has
     error: { code: 'ERR_SKEIN_ROLLED_BACK' },
     services: [{ name: 'box', outcome: 'rolled-back', running: 1 }],
   })
+  t.match(await json('rollout status box --wait'), { code: 3, services: [{ name: 'box', outcome: 'rolled-back' }] })
   const codes = ['--env-add A=1', '--env-add A=2', '--constraint-add node.labels.a==1'].map((flag) =>
     skein(`service update box --plan --exit-code ${flag}`),
   )
@@ -84,6 +85,11 @@ await t.test('the JSON of an update shows the end of its rollout, and a plan has
     [(await stack('plan --exit-code', 'p', { good })).code, (await stack('plan --exit-code', 'p', { nowhere })).code],
     [6, 4],
   )
+})
+
+await t.test('a timeout that ends during the trial of a rollout is no success', async (t) => {
+  await services.create({ name: 'brief', task: { command: ['sleep', '1000'] } })
+  t.match(await json('service update brief --env-add A=1 --timeout 4s'), { code: 124, services: [{ outcome: 'timed-out' }] })
 })
 
 await t.test('a paused rollout stays paused, and a scale succeeds once its tasks run', async (t) => {
@@ -177,12 +183,36 @@ await t.test('a pruned service whose port the successor needs is stopped, and re
   // No process listens, so the port need not be free.
   const ports = [{ target: 18_181, published: 18_181 }]
   await stack('deploy', 'h', { old: { ...good, ports } })
-  t.equal((await stack('deploy --prune', 'h', { next: { ...broken, ports } })).code, 4)
+  const { code, created } = await stack('deploy --prune', 'h', { next: { ...broken, ports } })
+  t.strictSame([code, created], [4, []])
   await eventually('the old service runs', async () => (await services.get('h_old')).running === 1)
   const slow = { ...good, ports, healthcheck: { test: 'false', start_period: '10m' } }
   t.equal((await stack('deploy --prune --timeout 5s', 'h', { next: slow })).code, 124)
   await eventually('it also runs after a timeout', async () => (await services.get('h_old')).running === 1)
   t.match(await stack('deploy --prune', 'h', { next: { ...good, ports } }), { code: 0, removed: ['h_old'] })
+})
+
+await t.test('a new successor passes its whole trial before anything is pruned', async (t) => {
+  await stack('deploy', 'w', { old: good })
+  const next = { command: ['sh', '-c', 'sleep 7; exit 1'], deploy: { ...deploy, update_config: { monitor: '10m' } } }
+  t.match(await stack('deploy --prune', 'w', { next }), { code: 4 })
+  t.equal((await services.get('w_old')).running, 1)
+})
+
+await t.test('all pruned services return if their common successor fails', async (t) => {
+  const [first, second] = [18_183, 18_184].map((port) => ({ target: port, published: port }))
+  await stack('deploy', 'm', { a: { ...good, ports: [first] }, b: { ...good, ports: [second] } })
+  t.equal((await stack('deploy --prune', 'm', { both: { ...broken, ports: [first, second] } })).code, 4)
+  t.strictSame([(await services.get('m_a')).desired, (await services.get('m_b')).desired], [1, 1])
+})
+
+await t.test('a pruned service stays stopped while an updated successor has its port', async (t) => {
+  const ports = [{ target: 18_182, published: 18_182 }]
+  await stack('deploy', 'u', { old: { ...good, ports }, next: good })
+  const pausing = { ...broken, ports, deploy: { ...deploy, update_config: { failure_action: 'pause' } } }
+  t.equal((await stack('deploy --prune', 'u', { next: pausing })).code, 4)
+  t.equal((await services.get('u_old')).desired, 0)
+  t.equal((await stack('deploy', 'u', { old: { ...good, ports }, next: good })).code, 0, 'the earlier files bring it back')
 })
 
 await t.test('stack rm stops a service only after the services that depend on it', async (t) => {

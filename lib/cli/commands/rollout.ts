@@ -5,8 +5,8 @@ import type { Service } from '../../api/types.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
-import { followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'
+import { ServiceOutcomes } from './service-outcomes.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, act: Act): void {
@@ -34,11 +34,13 @@ export async function rollBack(
 async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (!wait) return printStatus(session, service)
-  const { id, name, specVersion, rollout } = service
+  const { id, specVersion, rollout } = service
   // A completed rollout is judged as the update that began it was.
   const goal = { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) } as const
-  throwFirstFailure(session, await followAll(session, [{ name, goal }]))
-  return status(session, service.id, {})
+  const outcomes = new ServiceOutcomes(session)
+  outcomes.add(service)
+  await outcomes.reporting(() => outcomes.wait(() => goal))
+  return status(session, id, {})
 }
 
 async function pause(session: Session, ref: string): Promise<ExitCode> {

@@ -1,5 +1,5 @@
 /** Waits for changed services, and keeps what became of each, so that the output describes the end also after a failure. */
-import { type ChangeKind, goalAfter } from '../../api/goals.js'
+import { goalAfter, type ServiceGoal } from '../../api/goals.js'
 import type { Goal, Service } from '../../api/types.js'
 import { limited } from '../../base/limited.js'
 import { isUnderWay } from '../../model/rollout.js'
@@ -49,9 +49,13 @@ export class ServiceOutcomes {
    * Waits for all services at once, so that one failure does not hide another. Resolves with a line for each.
    * @throws {SkeinError} the failure that decides the exit code, once all services have ended and are named; ERR_SKEIN_ABORTED
    */
-  async wait(kind: ChangeKind = 'deploy'): Promise<readonly string[]> {
+  async wait(goalOf: (service: Service) => ServiceGoal = (service) => goalAfter('deploy', service)): Promise<readonly string[]> {
     const { output } = this.#session
-    const awaited = this.services.map((service) => ({ name: service.name, goal: goalAfter(kind, service) }))
+    // A short `--timeout` must not end the wait with success while a rollout may still fail.
+    const awaited = this.services.map((service) => ({
+      name: service.name,
+      goal: { ...goalOf(service), ...(isUnderWay(service.rollout) && { awaitsProof: true }) },
+    }))
     await this.#follow(awaited)
     const lastMs = Math.max(...[...this.#outcomes.values()].map(({ tookMs }) => tookMs))
     await this.#follow(awaited.filter(({ name }) => this.#hasRelapsed(name, lastMs)))
@@ -115,9 +119,6 @@ export class ServiceOutcomes {
       ...(rollout?.phase === 'paused' ? [`${name}: its rollout stays paused (skein rollout status ${name})`] : []),
       ...(rollout?.phase === 'pending'
         ? [`${name}: no task has tried this version; its rollout goes on with the first task`]
-        : []),
-      ...(isUnderWay(rollout)
-        ? [`${name}: its rollout is still monitored, and may yet fail (skein rollout status ${name})`]
         : []),
     ]
   }

@@ -1,5 +1,5 @@
 /** Waits for changed services and prints the result. */
-import type { ChangeKind } from '../../api/goals.js'
+import { type ChangeKind, goalAfter } from '../../api/goals.js'
 import type { Service } from '../../api/types.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
@@ -25,7 +25,7 @@ export async function waitFor(
   const sayNames = () => sayUnreachableNames(session, changed).catch(() => undefined)
   const texts = detach
     ? changed.map(({ name, desired }) => `${name} is to run ${desired}`)
-    : [...(await outcomes.reporting(() => outcomes.wait(kind).finally(sayNames)))]
+    : [...(await outcomes.reporting(() => outcomes.wait((service) => goalAfter(kind, service)).finally(sayNames)))]
   const { services } = outcomes
   // The note must not turn a finished change into a failure.
   if (!detach) await sayImageVolumes(session, services).catch(() => undefined)

@@ -2,8 +2,9 @@
  * Writes the services of a deploy and waits for them. A route or port moves to another service only once that service works, and
  * nothing is pruned before all services work.
  */
+import { goalAfter, type ServiceGoal } from '../../api/goals.js'
 import type { Service } from '../../api/types.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../compose/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
@@ -71,7 +72,7 @@ export class StackServices {
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
         this.#done.unchanged.push(...unchanged.map(({ name }) => name))
       })
-      if (waits) lines = await this.#outcomes.wait()
+      if (waits) lines = await this.#outcomes.wait((service) => goalBeside([...remove, ...late], service))
       refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
       await this.#session.repairing(() => this.#keepOld([...remove, ...late]))
@@ -202,8 +203,16 @@ export class StackServices {
     const successors = this.#successorsOf(service)
     const hasFailed = (name: string): boolean => !this.#complete.has(name) || this.#outcomes.outcomeOf(name)?.error !== undefined
     if (!successors.every(hasFailed)) return `stays stopped, because ${successors.join(', ')} has taken its place`
+    // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
+    const holder = successors.find(
+      (name) =>
+        this.#done.updated.includes(name) && !isSkeinError(this.#outcomes.outcomeOf(name)?.error, 'ERR_SKEIN_ROLLED_BACK'),
+    )
+    if (holder !== undefined)
+      return `stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`
     for (const name of successors.filter((each) => this.#done.created.includes(each))) {
       await services.remove(name, { wait: true })
+      this.#done.created.splice(this.#done.created.indexOf(name), 1)
       this.#session.output.say(`${name} is removed again`)
     }
     if (this.#current.has(service.name)) await services.update(service.id, () => service.spec, call)
@@ -220,6 +229,12 @@ function needsRetry({ running, desired, rollout }: Service, { create, update }: 
   return (
     create.length > 0 || update.length === 0 || !update.every(({ current, spec }) => isScaledOrRelabelled(current.spec, spec))
   )
+}
+
+/** A service that is newer than a service that gives way may be its successor, and so must pass its whole trial. */
+function goalBeside(old: readonly Service[], service: Service): ServiceGoal {
+  const isNewer = old.some(({ createdAt }) => createdAt < service.createdAt)
+  return { ...goalAfter('deploy', service), ...(isNewer && { awaitsProof: true }) }
 }
 
 /** A global service that suits no node converges without a task. It must not take the place of an older service. */
