@@ -76,6 +76,18 @@ t.test('below level 3, a process deploys without the newer keys and a container 
   t.match(world.err(), /s_web is deployed without healthcheck.*s_db needs level 3/s)
 })
 
+t.test('below level 5, a file with tmpfs options or a CDI name deploys as in release 0.4.0', async (t) => {
+  const file = 'services: {gpu: {image: a, tmpfs: ["/x:exec,size=1m"], devices: [example.com/gpu=all]}}'
+  const world = fakeWorld({ cwd: t.testdir({ file }) })
+  world.state.status = { ...world.state.status, level: 4 }
+  world.state.nodes = [fakeNode('m1')]
+  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
+  const { mounts, container } = world.state.services[0]?.spec.task ?? {}
+  t.strictSame(mounts, [{ type: 'tmpfs', target: '/x', sizeBytes: 2 ** 20 }])
+  t.strictSame([container?.devices, container?.cdiDevices], [[], undefined])
+  t.match(world.err(), /s_gpu is deployed without the tmpfs options exec of \/x, the CDI devices \S+ that needs level 5/)
+})
+
 t.test('a deploy names the services that a node without rights will not find', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'

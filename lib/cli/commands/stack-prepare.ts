@@ -74,8 +74,14 @@ async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Pro
   // A new cluster raises its level by itself, and a write waits for that.
   const finding = findLevel({ level }, (await cluster.nodes.list(session.call)).items)
   if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
-  return specs.map((spec) => {
-    if (levelOfSpec(spec) <= level) return spec
+  const needing = (needed: number): string => `level ${needed}, and the cluster is at level ${level} (skein level show)`
+  return specs.map((given) => {
+    if (levelOfSpec(given) <= level) return given
+    const { spec, without } = withoutEngineExtras(given)
+    if (levelOfSpec(spec) <= level) {
+      session.output.say(`${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
+      return spec
+    }
     const {
       ports,
       update,
@@ -86,7 +92,7 @@ async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Pro
     } = spec
     const older = { ...rest, task }
     const newest = newestFieldOf(spec)
-    const needs = `level ${newest.level}, and the cluster is at level ${level} (skein level show)`
+    const needs = needing(newest.level)
     // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
     if (newest.level > 3 || levelOfSpec(older) > level) {
       const words = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
@@ -97,6 +103,21 @@ async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Pro
     session.output.say(`${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
     return older
   })
+}
+
+/** The spec that release 0.4.0 made of the same file. That release reported tmpfs options and CDI names, and left them out. */
+function withoutEngineExtras(spec: ServiceSpec): { readonly spec: ServiceSpec; readonly without: readonly string[] } {
+  const without: string[] = []
+  const mounts = spec.task.mounts?.map((mount) => {
+    if (mount.type !== 'tmpfs' || mount.options === undefined) return mount
+    const { options, ...plain } = mount
+    without.push(`the tmpfs options ${options.join(',')} of ${mount.target}`)
+    return plain
+  })
+  const { cdiDevices, ...container } = spec.task.container ?? {}
+  if (cdiDevices !== undefined) without.push(`the CDI devices ${cdiDevices.join(', ')}`)
+  const task = { ...spec.task, ...(mounts && { mounts }), ...(cdiDevices && { container: { devices: [], ...container } }) }
+  return { spec: { ...spec, task }, without }
 }
 
 /** Returns the stack's networks that must be created. Throws if an external network is missing. */
