@@ -6,6 +6,7 @@ import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { pullingWords } from '../model/image.js'
 import { isUnderWay } from '../model/rollout.js'
+import { waitsForData } from '../model/volume.js'
 import { deadlineMsMax } from './call-limits.js'
 import type { CallHead, ControlCaller } from './control.js'
 import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './outlook.js'
@@ -238,7 +239,9 @@ class GoalTracker {
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
     const { outlook, failure } = await judgeService(this.#caller, reading)
-    if (isUnderWay(service.rollout) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
+    // The leader ends every rollout, except one that waits for an operator to settle a task's data.
+    const isHeld = items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
+    if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const { progress } = outlook
     return {

@@ -10,8 +10,8 @@ import type { List } from './types.js'
 type OnNode<Params> = Params & { readonly node: string }
 
 export interface ImageVerbs {
-  /** `explain` asks for the `warning`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
-  'images.pin': [{ readonly spec: ServiceSpec; readonly explain?: true }, ServiceSpec & { readonly warning?: string }]
+  /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
+  'images.pin': [{ readonly spec: ServiceSpec; readonly explain?: true }, ServiceSpec & { readonly warnings?: readonly string[] }]
   /** Called by the node `ref` when it is about to pull the image for one of its tasks. */
   'images.credentials': [{ readonly ref: string; readonly image: string }, Credentials | null]
   'images.progress': [{ readonly ref: string; readonly image: string; readonly words: string }, null]

@@ -28,7 +28,8 @@ export interface BuiltImage {
 export interface Images {
   /**
    * Returns the spec as a deploy would store it now, with its tag resolved. Changes nothing.
-   * `onWarning` is called if the registry did not deliver, and a digest that the cluster has stands in.
+   * `onWarning` is called if the registry did not deliver, and a digest that the cluster has stands in. It also names
+   * an image's own VOLUME whose data would not follow the task.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the service exists, and the new tag cannot be resolved)
    */
   pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: (words: string) => void }): Promise<ServiceSpec>

@@ -49,11 +49,13 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
 async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
   const plain = () => call('images.pin', { spec }, o, ['onWarning'])
   if (o?.onWarning === undefined) return await plain()
-  const { warning, ...pinned } = await call('images.pin', { spec, explain: true }, o, ['onWarning']).catch((error: unknown) => {
-    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
-    throw error
-  })
-  if (warning !== undefined) o.onWarning(warning)
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, ['onWarning']).catch(
+    (error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
+      throw error
+    },
+  )
+  for (const warning of warnings) o.onWarning(warning)
   return pinned
 }
 

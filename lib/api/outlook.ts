@@ -4,6 +4,7 @@ import { SkeinError } from '../base/errors.js'
 import { isFailing } from '../model/health.js'
 import { defaultMonitorMs } from '../model/rollout.js'
 import { isTerminal, notReplacedWords, rank } from '../model/task.js'
+import { waitsForData } from '../model/volume.js'
 import type { Progress, Service, Task, TaskRest } from './types.js'
 
 /** The default trial period: a new task counts as successful once it has run this long. */
@@ -83,7 +84,7 @@ export function notConvergedText(
   timeoutMs: number,
   isStale: boolean,
 ): string {
-  const waiting = slots.find(({ state }) => state !== 'running')
+  const waiting = slots.find(({ why }) => waitsForData(why ?? '')) ?? slots.find(({ state }) => state !== 'running')
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const kept = older.find(({ why }) => why.startsWith(notReplacedWords))
   const failed = lastFailure(service, tasks)

@@ -87,8 +87,12 @@ export interface EngineCalls {
   /**
    * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
    * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
+   * `volumes` are the image's VOLUME paths.
    */
-  findImage: [{ readonly image: string }, { readonly id?: string; readonly digest?: string; readonly isUnproven?: boolean }]
+  findImage: [
+    { readonly image: string },
+    { readonly id?: string; readonly digest?: string; readonly isUnproven?: boolean; readonly volumes?: readonly string[] },
+  ]
   /** Starts two containers for a few seconds. */
   checkHost: [Record<never, never>, readonly HostProblem[]]
   /** Null if the registry accepts the login. */

@@ -135,6 +135,8 @@ export type Op =
   | { readonly op: 'service.remove'; readonly id: string }
   /** Records that this version has run for `monitorMs`. */
   | { readonly op: 'service.proved'; readonly id: string; readonly specVersion: number }
+  /** Records that a task of this version has a volume for its image's own VOLUME. */
+  | { readonly op: 'service.imageVolumes'; readonly id: string; readonly specVersion: number }
   /** Records that the pre-deploy task of this version succeeded. */
   | { readonly op: 'service.preDeployed'; readonly id: string; readonly specVersion: number }
   /** One of the service's routes has a new ACME certificate. */

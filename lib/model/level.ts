@@ -111,6 +111,7 @@ const levelNeeded: { readonly [Name in Op['op']]?: number } = {
   'volume.forget': 3,
   'volume.bind': 5,
   'volume.mark': 5,
+  'service.imageVolumes': 5,
 }
 
 /**

@@ -189,6 +189,8 @@ export interface Service {
   readonly scaledVersion?: number
   /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
   readonly provenVersion?: number
+  /** Tasks up to this spec version may have data in their image's own VOLUME. Needs level 5. */
+  readonly imageVolumesVersion?: number
   /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
   readonly runs?: readonly RunRecord[]
   /** When a run of the job last succeeded. */

@@ -1,6 +1,6 @@
 /** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
 import { posix } from 'node:path'
-import type { VolumeMount } from './mount.js'
+import type { Mount, VolumeMount } from './mount.js'
 import { oneOffLabel, preDeployLabels } from './one-off.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { fillTemplates, hasTemplate, withServiceFacts } from './task-templates.js'
@@ -29,6 +29,10 @@ export const unseenMark = 'unseen'
 
 /** The prefix of the message of a task that may not start because of its data. */
 export const dataWaitWords = 'waits for its data: '
+
+export function waitsForData(message: string): boolean {
+  return message.startsWith(dataWaitWords)
+}
 
 /** The action of the event that names the VOLUME paths of an image whose data does not follow the task. */
 export const unboundAction = 'unbound'
@@ -73,6 +77,24 @@ export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number)
 /** The named volumes among `dataOf`. */
 export function boundVolumesOf(spec: ResolvedServiceSpec, service: string, slot: number): readonly string[] {
   return dataOf(spec, service, slot).flatMap(({ name }) => (isPath(name) ? [] : [name]))
+}
+
+/** The image's VOLUME paths at which the task mounts nothing, or only an anonymous volume. */
+export function imagePathsOf(declared: readonly string[], mounts: readonly Mount[] = []): readonly string[] {
+  const covered = new Set(mounts.filter((mount) => !isPlainAnonymous(mount)).map(({ target }) => posix.resolve(target)))
+  return [...new Set(declared.map((path) => posix.resolve('/', path)))].filter((path) => !covered.has(path))
+}
+
+function isPlainAnonymous(mount: Mount): boolean {
+  return mount.type === 'volume' && Object.keys(mount).every((key) => key === 'type' || key === 'target')
+}
+
+/** Tells a user what becomes of the data at an image's VOLUME paths. */
+export function unboundWords(
+  paths: readonly string[],
+  fate = 'does not follow the task to another node or through a start-first update',
+): string {
+  return `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; mount a named volume there to keep its data`
 }
 
 /** With another driver or with driver options, the data is taken to be reachable from every node. */

@@ -18,5 +18,6 @@ export {
   planPlacement,
   roomFor,
 } from './scheduler.js'
+export { volumeGiverOf } from './staying.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
 export { homesFor, reportKeyOf } from './volumes.js'

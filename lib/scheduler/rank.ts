@@ -19,6 +19,11 @@ export const failuresWithinMs = 5 * 60_000
 /** Penalties for nodes with fewer than `failuresMany` failures. Nodes with a lower penalty are tried first. */
 const penaltyOf = { failure: 1, rejection: 2, missingImage: 1_000_000 } as const
 
+/** True if the node has the image, has rejected no task, and has seen fewer than `failuresMany` early failures. */
+export function isLightPenalty(penalty: number): boolean {
+  return penalty <= penaltyOf.failure
+}
+
 /** Fills `table.penalty` for a group from its service's tasks: 0 for a node that has not failed. */
 export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iterable<Task>, nowMs: number): void {
   const { penalty } = table

@@ -15,6 +15,7 @@ import { NodeTable, status } from './node-table.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
+import { placeStaying } from './staying.js'
 import { VolumePlacer } from './volumes.js'
 
 export interface PlacementOptions {
@@ -178,8 +179,14 @@ function countService(table: NodeTable, census: Census): void {
 }
 
 function place(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
+  if (group.spec.mode.isGlobal) return placePinned(table, new Filters(table, group), group, view, nowMs)
+  const { tasks, nodes, others } = placeStaying(table, group, view, nowMs)
+  const step = others.length === 0 ? nothing : placeAnywhere(table, { ...group, tasks: others }, view, nowMs)
+  return tasks.length === 0 ? step : { ...step, ops: [{ op: 'tasks.assign', tasks, nodes }, ...step.ops] }
+}
+
+function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number): PlacementStep {
   const filters = new Filters(table, group)
-  if (group.spec.mode.isGlobal) return placePinned(table, filters, group, view, nowMs)
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
     fillPenalty(table, group, group.homes === undefined ? view.census(group.service).failures : [], nowMs)

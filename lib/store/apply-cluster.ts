@@ -4,7 +4,7 @@ import { checkClusterSettings } from '../model/cluster.js'
 import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import { marksLevel } from '../model/volume.js'
-import { bindPathsInUse } from './apply-volume.js'
+import { assumeImageVolumes, bindPathsInUse } from './apply-volume.js'
 import type { Draft } from './draft.js'
 import { raisedFenceBase } from './fences.js'
 
@@ -47,7 +47,10 @@ export function raiseLevel(draft: Draft, { level, expect, fencesFromMs }: OpOf<'
   const { cluster, counters } = draft.tables
   if (cluster === undefined || level <= levelOf(cluster)) return
   draft.write({ kind: 'cluster', key: '', record: { ...cluster, level, ...(expect !== undefined && { expect }) } })
-  if (levelOf(cluster) < marksLevel && level >= marksLevel) bindPathsInUse(draft)
+  if (levelOf(cluster) < marksLevel && level >= marksLevel) {
+    bindPathsInUse(draft)
+    assumeImageVolumes(draft)
+  }
   // From level 3 on there may be leases, which a new base would end.
   if (fencesFromMs === undefined || levelOf(cluster) >= 3) return
   draft.write({

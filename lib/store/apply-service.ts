@@ -97,10 +97,24 @@ function replaceSpec(
   rollback: RollbackCause | undefined,
 ): void {
   const { id } = was
-  const record: Service = { ...was, spec, previous: was.spec, specVersion, updatedAtMs: draft.atMs, version: draft.version }
+  const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
+  const record: Service = {
+    ...was,
+    ...same,
+    spec,
+    previous: was.spec,
+    specVersion,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+  }
   draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
+}
+
+/** A version that keeps the tasks of the last gets no report of its own about the image's VOLUME. */
+function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
+  return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
 }
 
 /** The same spec under a new version: attempts count per version, and tasks below `restartedVersion` are replaced. */
@@ -108,7 +122,14 @@ export function restartService(draft: Draft, { id, tasks }: OpOf<'service.restar
   const was = serviceOf(draft, id)
   const specVersion = was.specVersion + 1
   const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
-  const record: Service = { ...was, specVersion, restartedVersion, updatedAtMs: draft.atMs, version: draft.version }
+  const record: Service = {
+    ...was,
+    ...inheritedImageVolumes(was, specVersion),
+    specVersion,
+    restartedVersion,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+  }
   const resolved = draft.tables.spec(id, was.specVersion)
   draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })

@@ -70,6 +70,22 @@ export function bindPathsInUse(draft: Draft): void {
   }
 }
 
+export function noteImageVolumes(draft: Draft, { id, specVersion }: Omit<OpOf<'service.imageVolumes'>, 'op'>): void {
+  const was = draft.tables.service(id)
+  if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
+  draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
+}
+
+/** Nobody recorded the VOLUME paths of containers that started below level 5. A single replica loses nothing by staying. */
+export function assumeImageVolumes(draft: Draft): void {
+  for (const { id, specVersion } of [...draft.tables.services()]) {
+    const spec = draft.tables.spec(id, specVersion)
+    if (spec?.task.image === undefined || spec.mode.job !== undefined || spec.mode.isGlobal) continue
+    // With ports, the assumption would turn a start-first update into a stop-first update.
+    if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) noteImageVolumes(draft, { id, specVersion })
+  }
+}
+
 export function adoptVolume(draft: Draft, { name, node }: OpOf<'volume.adopt'>): void {
   if (draft.tables.volume(name) !== undefined) return
   const nodeName = node === undefined ? '' : draft.tables.node(node)?.name

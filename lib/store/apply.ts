@@ -44,7 +44,7 @@ import {
   writeService,
 } from './apply-service.js'
 import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
-import { adoptVolume, bindVolume, forgetVolume, markVolume } from './apply-volume.js'
+import { adoptVolume, bindVolume, forgetVolume, markVolume, noteImageVolumes } from './apply-volume.js'
 import type { Change } from './changes.js'
 import { Draft } from './draft.js'
 import { markCertified } from './http-routes.js'
@@ -96,6 +96,7 @@ const handlers: { readonly [Name in Op['op']]: (draft: Draft, op: Extract<Op, { 
   'volume.adopt': adoptVolume,
   'volume.forget': forgetVolume,
   'volume.bind': bindVolume,
+  'service.imageVolumes': noteImageVolumes,
   'volume.mark': markVolume,
   'secret.create': createSecret,
   'secret.update': updateSecret,

@@ -203,6 +203,7 @@ const opReader = tagged('op', {
     mark: optional(string),
     awaits: optional(oneOf('writers', 'creation')),
   }),
+  'service.imageVolumes': object({ id: string, specVersion: natural }),
   'volume.mark': object({ name: string, node: string, mark: string }),
   'secret.create': object({ id: string, name: string, labels: record(string), sealed: bytes }),
   'secret.update': object({ id: string, labels: record(labelChange) }),

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { follow } from '../../lib/api/follow.js'
-import type { Followed, FollowOptions, Goal } from '../../lib/api/types.js'
+import type { Followed, FollowOptions, Goal, Service } from '../../lib/api/types.js'
+import { dataWaitWords } from '../../lib/model/volume.js'
 import { FakeTables, serviceOf, taskOf } from './tables.js'
 
 const converged = (service: string): Goal => ({ type: 'converged', service })
@@ -147,4 +148,18 @@ t.test('a pull extends the wait only while it advances', async (t) => {
   t.same(said, [])
   await tables.pass(30_000)
   t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+})
+
+t.test('a rollout whose task waits for its data does not extend the wait, and the error gives the remedy', async (t) => {
+  const tables = new FakeTables()
+  const rollout = { phase: 'updating', specVersion: 1 } as NonNullable<Service['rollout']>
+  tables.services = [{ ...serviceOf('db'), rollout }]
+  tables.tasks = [taskOf('db', 1, { observed: 'preparing' })]
+  const { said, all } = following(tables, [converged('db')])
+  for (let second = 0; second < 90; second++) await tables.pass(1_000)
+  t.same(said, [])
+  tables.tasks = [taskOf('db', 1, { observed: 'preparing', why: `${dataWaitWords}run skein volume bind` })]
+  for (let second = 0; second < 62; second++) await tables.pass(1_000)
+  t.same(said, ['db failed ERR_SKEIN_NOT_CONVERGED', 'end'])
+  t.match(all.at(-1), { error: { message: /waits for its data: run skein volume bind/ } })
 })

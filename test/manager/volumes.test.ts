@@ -1,7 +1,9 @@
 import t from 'tap'
 import type { DataFinding } from '../../lib/drivers/engine-store.js'
 import { hasLostItsSlot } from '../../lib/manager/duties/volume-keeper.js'
+import type { Engines } from '../../lib/manager/engines/engines.js'
 import { chooseCopies } from '../../lib/manager/volumes/adopt.js'
+import { imageVolumeWarning } from '../../lib/manager/volumes/foresee.js'
 import { homesNote } from '../../lib/manager/volumes/homes-note.js'
 import { rebindOps } from '../../lib/manager/volumes/rebind.js'
 import { reserveOps } from '../../lib/manager/volumes/reserve.js'
@@ -159,4 +161,16 @@ t.test('an image volume goes with its slot, but not while a restored service has
   t.same(lost(), [2])
   cluster.apply({ op: 'service.remove', id: db })
   t.same(lost(), [1, 2])
+})
+
+t.test('a VOLUME is named before any task exists, unless it is covered or bound data holds the task', async (t) => {
+  const askAll = async () => [{ answer: {} }, { answer: { volumes: ['/data/'] } }]
+  const engines = { nodes: () => [], askAll } as unknown as Engines
+  const warningFor = (...targets: readonly string[]) =>
+    imageVolumeWarning(engines, {
+      name: 'db',
+      task: { image: 'db', mounts: targets.map((target) => ({ type: 'volume', source: 'kept', target })) },
+    })
+  t.match(await warningFor(), /^db: the image's VOLUME \/data does not follow the task/)
+  t.same([await warningFor('/data'), await warningFor('/other')], [undefined, undefined])
 })

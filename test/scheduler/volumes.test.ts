@@ -190,9 +190,25 @@ t.test('a task waits for its data as long as it takes, and fails no rollout', as
   cluster.plan()
   const { handle } = cluster.tasks(db).at(-1) as Task
   cluster.observe(cluster.tables.task(handle) as Task, 'preparing', `${dataWaitWords}the volume more is missing`)
-  cluster.nowMs += 3_600_000
-  cluster.plan()
+  for (const passedMs of [1_000, 3_600_000]) {
+    cluster.nowMs += passedMs
+    cluster.plan()
+  }
   t.same([cluster.tables.task(handle)?.desired, cluster.tables.service(db)?.rollout?.phase], ['ready', 'updating'])
+  t.match(cluster.tables.service(db)?.rollout?.reason, /^db\.1 on \S+ waits for its data: the volume more is missing$/)
+})
+
+t.test('a rollout that waits for the node with the data names that node', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['data']))
+  cluster.settle()
+  cluster.apply({ op: 'node.status', id: cluster.running(db)[0]?.node ?? '', state: 'down', message: '' })
+  cluster.update(db, shape(1, ['data', 'more']))
+  for (const passedMs of [0, 40_000, 1_000]) {
+    cluster.nowMs += passedMs
+    cluster.plan()
+  }
+  t.match(cluster.tables.service(db)?.rollout?.reason, /^slot 1 has its volume data on \S+, which cannot take the task$/)
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {

@@ -29,5 +29,14 @@ export async function sayImageVolumes(
     const service = containers.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
     if (service !== undefined) lines.set(service.spec.name, `${service.spec.name}: ${detail}`)
   }
-  if (lines.size > 0) session.output.say([...lines.values()])
+  for (const words of lines.values()) warnOnce(session, words)
+}
+
+const warned = new WeakMap<Session, Set<string>>()
+
+/** A command may learn the same fact when it resolves an image, and again from an event. */
+export function warnOnce(session: Session, words: string): void {
+  const said = warned.get(session) ?? new Set()
+  if (!said.has(words)) session.output.say(`warning: ${words}`)
+  warned.set(session, said.add(words))
 }

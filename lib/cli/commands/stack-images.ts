@@ -7,6 +7,7 @@ import type { StackBuild } from '../../compose/build.js'
 import type { Stack } from '../../compose/load.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Session } from '../session.js'
+import { warnOnce } from './stack-data.js'
 
 /**
  * The builds that a deploy will run. Stack files are often copied without their sources, so a named image is pulled instead.
@@ -49,7 +50,7 @@ const pinsAtOnceMax = 8
 /** Resolves the spec's tag, and says so if the registry did not deliver. */
 export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
   if (spec.task.image === undefined) return spec
-  const onWarning = (words: string): void => session.output.say(`warning: ${words}`)
+  const onWarning = (words: string): void => warnOnce(session, words)
   return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
 }
 
@@ -67,7 +68,7 @@ export async function withImagesBuilt(session: Session, stack: Stack): Promise<S
     for (const user of users) {
       const spec = { ...user, task: { ...user.task, image: built.image } }
       // Pinned at once, because the next build may move the same tag.
-      specs.set(spec.name, await images.pin(built.isPushed ? spec : constrained(spec, `${onNode}${built.node}`), session.call))
+      specs.set(spec.name, await withImagePinned(session, built.isPushed ? spec : constrained(spec, `${onNode}${built.node}`)))
       if (!built.isPushed)
         output.say(
           `${spec.name} stays on ${built.nodeName}, which built its image; to run it anywhere, name a registry in \`image\``,

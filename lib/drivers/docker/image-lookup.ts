@@ -19,11 +19,13 @@ export async function findImage(
   const found = await inspectImage(engine, image, signal)
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests } = found
+  const volumes = Object.keys(found.Config?.Volumes ?? {})
+  const held = { id, ...(volumes.length > 0 && { volumes }) }
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
-  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return { id }
-  return { id, digest, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
+  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return held
+  return { ...held, digest, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
 }
 
 /**

@@ -3,9 +3,7 @@
  * their labels, so they outlast the peer. The leader removes them with the slot.
  */
 import { createHash } from 'node:crypto'
-import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
-import type { Mount } from '../../model/mount.js'
 import type { Assigned } from '../driver.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'
@@ -30,16 +28,6 @@ export interface SlotOwner {
 }
 
 type Running = Pick<Dockerode.ContainerInfo, 'Mounts'>
-
-/** The image's VOLUME paths at which the task mounts nothing, or only an anonymous volume. Pure. */
-export function imagePathsOf(declared: object | null | undefined, mounts: readonly Mount[] = []): readonly string[] {
-  const covered = new Set(mounts.filter((mount) => !isPlainAnonymous(mount)).map(({ target }) => posix.resolve(target)))
-  return [...new Set(Object.keys(declared ?? {}).map((path) => posix.resolve('/', path)))].filter((path) => !covered.has(path))
-}
-
-function isPlainAnonymous(mount: Mount): boolean {
-  return mount.type === 'volume' && Object.keys(mount).every((key) => key === 'type' || key === 'target')
-}
 
 /**
  * Picks the slot's volume for each path, or names a new one. A task that starts beside its predecessor gets new volumes. Pure.

@@ -6,6 +6,7 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Mount } from '../../model/mount.js'
+import { imagePathsOf } from '../../model/volume.js'
 import type { Assigned } from '../driver.js'
 import type { Admission, EngineStoreHost } from '../engine-store.js'
 import type { Engine } from './engine.js'
@@ -15,7 +16,6 @@ import {
   chooseVolumes,
   dropSuperseded,
   type HeldVolume,
-  imagePathsOf,
   isMountedIn,
   mountOf,
   type SlotOwner,
@@ -51,7 +51,7 @@ export class TaskData {
   async mountsOf(task: Assigned, declared: object | null | undefined, signal: AbortSignal): Promise<EngineMounts> {
     const { engine, host } = this.#parts
     const { mounts = [] } = task.spec
-    const paths = imagePathsOf(declared, mounts)
+    const paths = imagePathsOf(Object.keys(declared ?? {}), mounts)
     const { existing = [], isGlobal = false } =
       paths.length > 0 || mounts.some(mayBeBound) ? await this.#admitted(task, paths, signal) : {}
     const others = mounts.filter(({ target }) => !paths.includes(posix.resolve(target)))
@@ -67,7 +67,7 @@ export class TaskData {
   }
 
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
-    const paths = imagePathsOf(container.Config.Volumes, task.spec.mounts)
+    const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
     if (paths.length === 0) return
     const held = await adoptVolumes(this.#parts.engine, task, this.#ownerOf(task, { isGlobal: false }), paths, container)
     this.#held.set(task.id, held)

@@ -12,6 +12,7 @@ import { checkHosts } from '../engines/check-hosts.js'
 import { checkLogin } from '../engines/check-login.js'
 import type { Engines } from '../engines/engines.js'
 import { credentialsFor, resolveImage } from '../engines/pin-image.js'
+import { imageVolumeWarning } from '../volumes/foresee.js'
 import { idFrom } from './object-id.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'
@@ -24,7 +25,8 @@ export function imageVerbs(
   return {
     'images.pin': async ({ spec, explain }, { deadlineMs }) => {
       const { spec: pinned, warning } = await resolveImage(world, newServiceSpec(spec), deadlineMs)
-      return { ...pinned, ...(explain && warning !== undefined && { warning }) }
+      const warnings = explain ? [warning ?? [], (await imageVolumeWarning(world.engines, pinned)) ?? []].flat() : []
+      return { ...pinned, ...(warnings.length > 0 && { warnings }) }
     },
     'images.credentials': async ({ ref, image }) => {
       if (tasksAwaiting(store.view(), ref, image).length === 0) return null

@@ -26,7 +26,12 @@ const words = v.string()
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
-  findImage: v.object({ id: v.exactOptional(digest), digest: v.exactOptional(digest), isUnproven: v.exactOptional(v.boolean()) }),
+  findImage: v.object({
+    id: v.exactOptional(digest),
+    digest: v.exactOptional(digest),
+    isUnproven: v.exactOptional(v.boolean()),
+    volumes: v.exactOptional(v.array(words)),
+  }),
   checkHost: v.array(v.object({ check: v.picklist(['rights', 'firewall', 'names']), text: words, remedy: words })),
   checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: words })),
   askRegistry: v.union([

@@ -6,7 +6,7 @@ import { levelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { isOneOff } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
-import { dataWaitWords, isPath, sourceOf, unboundAction, type VolumeBinding } from '../../model/volume.js'
+import { dataWaitWords, isPath, sourceOf, unboundAction, unboundWords, type VolumeBinding } from '../../model/volume.js'
 import { bindingsOfPath } from '../../scheduler/index.js'
 import type { View } from '../../store/view.js'
 import { boundVolumesOfTask, dataOfTask, hasMarks, homeOf, homesOfTask, lastRunOf } from '../../store/volume-queries.js'
@@ -63,6 +63,8 @@ export async function admitTask(
     }
     if (verdict.mark !== undefined && hasMarks(view)) ops.push({ op: 'volume.mark', name, node: ref, mark: verdict.mark })
   }
+  if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
+    ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
   const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
     isPath(name) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
   )
@@ -118,10 +120,8 @@ function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly str
   const hasMoved = last !== undefined && last.node !== node.id
   const isNewVersion = last === undefined || (last.specVersion !== task.specVersion && service.spec.mode?.job === undefined)
   if (!hasMoved && !(isNewVersion && task.slot === 1)) return []
-  const fate = hasMoved
-    ? `stayed on ${view.node(last.node ?? '')?.name ?? 'a removed node'} when the task moved to ${node.name}`
-    : 'does not follow the task to another node or through a start-first update'
-  const detail = `the image's VOLUME ${imagePaths.slice(0, 5).join(', ')} ${fate}; mount a named volume there to keep its data`
+  const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
+  const detail = unboundWords(imagePaths, hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined)
   return [
     { op: 'events.add', events: [{ kind: 'task', action: unboundAction, name: `${service.spec.name}.${task.slot}`, detail }] },
   ]

@@ -6,7 +6,7 @@
 
 import { isFailing } from '../../model/health.js'
 import type { Task } from '../../model/task.js'
-import { hasRoomFor, hasRoomInPlaceOf } from '../../scheduler/index.js'
+import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../scheduler/index.js'
 import { homesOfTask } from '../../store/volume-queries.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
@@ -75,7 +75,8 @@ function interruptedTasks(course: Course, tally: Tally, { isFull }: { readonly i
       ...homesOfTask(view, successor).map(({ node }) => node),
       ...(successor.pinnedNode ? [successor.pinnedNode] : []),
     ]
-    if (homes.length === 0) return isFull && freshness.canReplace(task)
+    if (homes.length === 0 && isFull) return freshness.canReplace(task)
+    if (homes.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
     return homes.every((node) => node === task.node) && hasRoomInPlaceOf(view, service, spec, task, () => true)
   }
   const prepared = tally.exchanges.filter(({ successor }) => successor.desired === 'ready' && successor.observed === 'ready')

@@ -1,7 +1,7 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
 import type { Rollout } from '../../model/rollout.js'
 import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
-import { dataWaitWords } from '../../model/volume.js'
+import { waitsForData } from '../../model/volume.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
@@ -49,7 +49,7 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
 /** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
 export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
-  if (task.observed === task.desired || task.message.startsWith(dataWaitWords)) return undefined
+  if (task.observed === task.desired || waitsForData(task.message)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
@@ -73,6 +73,6 @@ export function retryAtMs({ view, service, spec }: Course, { slot, occupancy }: 
   return last.observedAtMs + Math.max(1_000, spec.restart.delayMs)
 }
 
-function nameOf({ view, spec }: Course, { slot, node }: Task): string {
+export function nameOf({ view, spec }: Course, { slot, node }: Task): string {
   return `${spec.name}.${slot} on ${view.node(node ?? '')?.name ?? 'a removed node'}`
 }

@@ -1,7 +1,7 @@
 /** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
 import { healthDeadlineMs, reportedDeadlineMs } from '../../model/health.js'
 import { claimsOfTask } from '../../model/port.js'
-import { defaultMonitorMs } from '../../model/rollout.js'
+import { defaultMonitorMs, lastGood } from '../../model/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../model/rollout-policy.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
@@ -20,15 +20,20 @@ const defaultProgressDeadlineMs = 60_000
 const defaultInterruptedPart = 0.1
 
 /** The rollback policy applies until a rollback has ended, and the update policy at all other times. */
-export function policyOf({ spec: given, rollout }: Pick<Service, 'spec' | 'rollout'>, { task }: ResolvedServiceSpec): Policy {
+export function policyOf(
+  { spec: given, rollout, kept, imageVolumesVersion = 0 }: Pick<Service, 'spec' | 'rollout' | 'kept' | 'imageVolumesVersion'>,
+  { task }: ResolvedServiceSpec,
+): Policy {
   const { update = {} } = given
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
   const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
   const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
+  // A start-first successor would begin with an empty volume at its image's VOLUME.
+  const usualOrder = imageVolumesVersion >= (lastGood(kept)?.specVersion ?? 1) ? 'stop-first' : defaultOrder(task)
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? 0,
-    order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? defaultOrder(task)) : 'stop-first',
+    order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
     onFailure: own.onFailure ?? (rollback === undefined ? 'rollback' : 'pause'),
     monitorMs: own.monitorMs ?? update.monitorMs ?? defaultMonitorMs,
     maxFailureRatio: own.maxFailureRatio ?? 0,

@@ -3,6 +3,7 @@
 import { isFailing } from '../../model/health.js'
 import { isUnderWay, type Rollout } from '../../model/rollout.js'
 import { isTerminal, type Task } from '../../model/task.js'
+import { waitsForData } from '../../model/volume.js'
 import { isHomeless } from '../../scheduler/index.js'
 import { earlier } from '../plan.js'
 import { startsAtMs } from '../restart.js'
@@ -50,6 +51,8 @@ export class Tally implements Counts {
   readonly exchanges: Exchange[] = []
   /** Successors that have missed their deadline. */
   readonly overdue: Task[] = []
+  /** The first new task that may not start because of its data. It has no deadline. */
+  waitingForData: Task | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
   readonly failures = new Map<number, Failure>()
   /** As in the record, with the new failures. */
@@ -177,6 +180,10 @@ export class Tally implements Counts {
   }
 
   #isOverdue(task: Task): boolean {
+    if (task.observed === 'preparing' && waitsForData(task.message)) {
+      this.waitingForData ??= task
+      this.isMoving = true
+    }
     const deadlineAtMs = this.#rollout && deadlineOf(this.#course, this.#rollout, task)
     if (deadlineAtMs === undefined) return false
     if (this.waitsUntil(deadlineAtMs)) {

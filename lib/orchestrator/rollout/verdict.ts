@@ -3,13 +3,15 @@ import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
 import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../model/rollout.js'
 import { taskId } from '../../model/task.js'
+import { dataWords } from '../../model/volume.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import { homesOfTask } from '../../store/volume-queries.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
 import type { Course } from './course.js'
 import type { Moves } from './exchange.js'
-import type { Failure } from './failure.js'
+import { type Failure, nameOf } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
 import { confirmAfterMs, proofOf } from './proof.js'
 import { rollbackOp } from './rollback.js'
@@ -48,7 +50,8 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
     return record(course, rollout, { ...step, reason: 'no node is ready' })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(course, tally)) || hasMoves) {
-    const reason = gate.state === 'wait' ? gate.reason : ''
+    const { waitingForData: task } = tally
+    const reason = gate.state === 'wait' ? gate.reason : task === undefined ? '' : `${nameOf(course, task)} ${task.message}`
     return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
   if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
@@ -115,8 +118,19 @@ function leftBehind({ view, service }: Course, slots: number): Failure {
 function obstacleOf({ view, service, policy }: Course, { serving, open, failed }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
-  const reasons = report === undefined ? [] : [summaryOf(report)]
+  const reasons = report === undefined ? absentHomeOf(view, service.id) : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)
     reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)
   return reasons.join('; ') || 'no node can take the remaining slots'
+}
+
+/** Names a slot that cannot start because the node with its data takes no task. */
+function absentHomeOf(view: Course['view'], service: string): string[] {
+  for (const slot of view.census(service).unsteady) {
+    const pending = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'pending')
+    const [home] = pending === undefined ? [] : homesOfTask(view, pending)
+    if (home !== undefined)
+      return [`slot ${slot} has its ${dataWords(home.volume)} on ${home.nodeName}, which cannot take the task`]
+  }
+  return []
 }

@@ -3,9 +3,10 @@ import { observe } from '../../../lib/agent/task-machine.js'
 import { seccompFileOf, seccompOptionOf } from '../../../lib/compose/seccomp.js'
 import { endedBeforeEngineStart } from '../../../lib/drivers/docker/host-end.js'
 import { markOf } from '../../../lib/drivers/docker/inspect-data.js'
-import { chooseVolumes, imagePathsOf } from '../../../lib/drivers/docker/slot-volumes.js'
+import { chooseVolumes } from '../../../lib/drivers/docker/slot-volumes.js'
 import { engineMounts } from '../../../lib/drivers/docker/volume-mounts.js'
 import { endedWithNode, engineLostMessage } from '../../../lib/model/task.js'
+import { imagePathsOf } from '../../../lib/model/volume.js'
 
 const at = (seconds: number): string => new Date(seconds * 1000).toISOString()
 
@@ -38,7 +39,7 @@ t.test('a volume is known by its labels, and without skein’s id also by its ti
 
 t.test('only a mount at exactly the path replaces an image’s VOLUME', async (t) => {
   const declared = { '/db/data/': {}, '/named': {}, '/anonymous': {}, '/memory': {} }
-  const paths = imagePathsOf(declared, [
+  const paths = imagePathsOf(Object.keys(declared), [
     { type: 'volume', source: 'parent', target: '/db' },
     { type: 'volume', source: 'named', target: '/named/' },
     { type: 'volume', target: '/anonymous' },

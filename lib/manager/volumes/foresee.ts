@@ -1,0 +1,27 @@
+/** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { dataOf, imagePathsOf, unboundWords } from '../../model/volume.js'
+import type { Engines } from '../engines/engines.js'
+
+/** The look-up only serves a warning, so it asks few engines and does not wait for a slow one. */
+const enginesAskedMax = 16
+const withinMs = 1_000
+
+/** Undefined if bound data holds the task on its node, or if no engine has the image yet. */
+export async function imageVolumeWarning(
+  engines: Pick<Engines, 'nodes' | 'askAll'>,
+  spec: ServiceSpec,
+): Promise<string | undefined> {
+  const { image, driver = 'docker', mounts } = spec.task
+  if (image === undefined || driver !== 'docker') return undefined
+  const { resolved } = resolveServiceSpec(spec)
+  if (resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)) return undefined
+  const asked = engines.nodes(spec.placement?.constraints).slice(0, enginesAskedMax)
+  const found = await engines.askAll(asked, 'findImage', { image }, withinMs)
+  const paths = imagePathsOf(
+    found.flatMap(({ answer }) => answer.volumes ?? []),
+    mounts,
+  )
+  return paths.length === 0 ? undefined : `${spec.name}: ${unboundWords(paths)}`
+}

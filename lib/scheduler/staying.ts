@@ -1,0 +1,49 @@
+/** Returns a replacement to the node that has its slot's image volume, if that node can take it. Pure. */
+import { isTerminal, type Task } from '../model/task.js'
+import type { View } from '../store/view.js'
+import { lastRunOf } from '../store/volume-queries.js'
+import { Filters } from './filters.js'
+import type { Group } from './groups.js'
+import { type NodeTable, status } from './node-table.js'
+import { fillPenalty, isLightPenalty } from './rank.js'
+import { hasRoomInPlaceOf } from './suitable.js'
+
+export interface Staying {
+  readonly tasks: readonly number[]
+  readonly nodes: readonly string[]
+  /** The tasks that may go anywhere. A task in neither list waits until its predecessor has freed the room. */
+  readonly others: readonly number[]
+}
+
+/** The task whose image volume this task would take over. A successor that starts beside its predecessor takes none. */
+export function volumeGiverOf(view: View, task: Task): Task | undefined {
+  const last = lastRunOf(view, task.service, task.slot)
+  if (last === undefined || last.specVersion > (view.service(task.service)?.imageVolumesVersion ?? 0)) return undefined
+  return last.observed === 'running' && last.desired === 'running' && task.desired === 'running' ? undefined : last
+}
+
+export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
+  const service = view.service(group.service)
+  if (service?.imageVolumesVersion === undefined || group.homes !== undefined)
+    return { tasks: [], nodes: [], others: group.tasks }
+  const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
+  new Filters(table, group).fillRoom()
+  fillPenalty(table, group, view.census(service.id).failures, nowMs)
+  const freesRoom = (giver: Task, row: number): boolean =>
+    !isTerminal(giver.observed) &&
+    table.status[row] === status.open &&
+    hasRoomInPlaceOf(view, service, group.spec, giver, () => true)
+  for (const handle of group.tasks) {
+    const task = view.task(handle)
+    const giver = task && volumeGiverOf(view, task)
+    const row = table.row(giver?.node ?? '')
+    if (giver?.node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)
+    else if (table.room[row]! > 0) {
+      table.room[row]! -= 1
+      table.give(row, group.spec, 1)
+      tasks.push(handle)
+      nodes.push(giver.node)
+    } else if (!freesRoom(giver, row)) others.push(handle)
+  }
+  return { tasks, nodes, others }
+}

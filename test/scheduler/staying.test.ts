@@ -1,0 +1,99 @@
+import t from 'tap'
+import type { Task } from '../../lib/model/task.js'
+import { failuresMany } from '../../lib/scheduler/rank.js'
+import type { ServiceShape } from '../orchestrator/bench-cluster.js'
+import { clusterOfThree } from './data-cluster.js'
+
+const shapeOf = (image: string, more: object = {}): ServiceShape => ({
+  replicas: 1,
+  restart: { delayMs: 0 },
+  task: { image, ...more },
+})
+
+/** A database on a node that also runs other tasks, so that spreading alone would move it. */
+function database({ level = 5, hasVolume = true, task = {} } = {}) {
+  const { cluster } = clusterOfThree(level)
+  const db = cluster.service('db', shapeOf('db:1', task))
+  cluster.settle()
+  const node = () => cluster.running(db)[0]?.node
+  const home = node() as string
+  cluster.service('others', { replicas: 3, task: { image: 'web' }, placement: { constraints: [`node.id == ${home}`] } })
+  if (hasVolume) cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
+  cluster.settle()
+  const crash = (): void => {
+    cluster.observe(cluster.running(db)[0] as Task, 'failed')
+    cluster.nowMs += 60_000
+    cluster.settle()
+  }
+  return { cluster, db, home, node, crash }
+}
+
+t.test('a crash keeps a slot with its image volume, until the node has failed often', async (t) => {
+  const { home, node, crash } = database()
+  crash()
+  t.equal(node(), home)
+  const plain = database({ hasVolume: false })
+  plain.crash()
+  t.not(plain.node(), plain.home)
+  const { cluster, db, home: first } = database()
+  const nodes = Array.from({ length: failuresMany }, () => {
+    cluster.observe(cluster.running(db)[0] as Task, 'failed')
+    cluster.nowMs += 1_000
+    cluster.settle()
+    return cluster.running(db)[0]?.node === first
+  })
+  t.same(nodes, [true, true, true, true, false])
+})
+
+t.test('an update stays, also if the successor needs the room of its predecessor', async (t) => {
+  for (const task of [{}, { resources: { reserve: { cpus: 6 } } }]) {
+    const { cluster, db, home } = database({ task })
+    cluster.update(db, shapeOf('db:2', task))
+    cluster.settle()
+    cluster.nowMs += 1_000
+    cluster.settle()
+    t.match(cluster.running(db), [{ node: home, specVersion: 2 }], JSON.stringify(task))
+  }
+})
+
+t.test('a published port makes an update start-first only without an image volume', async (t) => {
+  const published = (image: string): ServiceShape => ({ ...shapeOf(image), ports: [{ target: 5432, published: 5432 }] })
+  for (const hasVolume of [true, false]) {
+    const { cluster } = clusterOfThree(5)
+    const db = cluster.service('db', published('db:1'))
+    if (hasVolume) cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
+    cluster.settle()
+    cluster.update(db, published('db:2'))
+    cluster.plan()
+    t.equal(cluster.tasks(db).at(-1)?.desired, hasVolume ? 'ready' : 'running')
+  }
+})
+
+t.test('a version with the same image inherits what is known about its VOLUME', async (t) => {
+  const { cluster, db } = database()
+  cluster.apply({ op: 'service.restart', id: db, tasks: 'all' })
+  const known = ['db:1', 'db:2'].map((image) => {
+    cluster.update(db, { ...shapeOf(image), restart: { delayMs: 1 } })
+    return cluster.tables.service(db)?.imageVolumesVersion
+  })
+  t.same(known, [3, 3])
+})
+
+t.test('an image volume holds no task on a node that is down or no longer suits', async (t) => {
+  const down = database()
+  down.cluster.apply({ op: 'node.status', id: down.home, state: 'down', message: '' })
+  down.cluster.nowMs += 60_000
+  down.cluster.settle()
+  t.not(down.cluster.tasks(down.db).at(-1)?.node ?? down.home, down.home)
+  const { cluster, db, home, node } = database()
+  cluster.update(db, { ...shapeOf('db:1'), placement: { constraints: [`node.id != ${home}`] } })
+  cluster.settle()
+  t.not(node() ?? home, home)
+})
+
+t.test('a single container that started below level 5 stays too', async (t) => {
+  const { cluster, home, node, crash } = database({ level: 4, hasVolume: false })
+  cluster.apply({ op: 'cluster.level', level: 5 })
+  crash()
+  t.equal(node(), home)
+})
