@@ -64,3 +64,20 @@ t.test('a directory of format-4 keeps a machine: checkpoint, results and tail', 
   t.equal(await ledger.propose({ to: 'ada', amount: 7 }, { requestId: 'first' }), 7)
   t.match((await peer.machines.list()).items, { length: 1, 0: { name: 'ledger', tailCommands: 1_101 } })
 })
+
+t.test('a directory of format-5 keeps the rows that came with level 5', { timeout: 120_000 }, async (t) => {
+  const dir = join(freshDir(t), 'm1')
+  cpSync(join(stored, 'format-5'), dir, { recursive: true })
+  const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
+  t.match((await peer.services.get('web')).spec, { drainMs: 4_000 })
+  t.match(await peer.services.versions('web'), [{ specVersion: 2 }, { specVersion: 1, verdict: 'good' }])
+  t.match(await peer.services.get('report'), {
+    spec: { mode: { deadlineMs: 600_000, schedule: { suspended: true } } },
+    job: { runs: [{ state: 'succeeded' }], lastSuccessAt: Date },
+  })
+  t.match(await peer.volumes.get('data'), { nodeName: 'm1', services: ['db'] })
+  Object.assign(machine.codec, { version: 2 })
+  const ledger = await peer.replicate('ledger', machine)
+  t.equal(await ledger.query('ada'), 7)
+  t.match((await peer.machines.list()).items, [{ name: 'ledger', version: 2 }])
+})
