@@ -69,8 +69,10 @@ interface Campaign<V> {
 
 /** A participant counts as present for this long after its last answer. */
 const presentMs = 5_000
-/** Timeout of a ballot, and the upper bound of the random pause before the next one. */
+/** Timeout of the first ballot, and the upper bound of the random pause before the next one. */
 const campaignMs = 4_000
+/** The timeout doubles up to this, or throttled processes would never finish a ballot. A lost founder costs this much time. */
+const campaignMsMax = 16_000
 const fresh = { promised: { round: 0, id: '' }, accepted: undefined, decided: false } as const
 
 export class FoundingCore<V> {
@@ -82,6 +84,7 @@ export class FoundingCore<V> {
   #campaign: Campaign<V> | undefined
   #round = 0
   #notBeforeMs = 0
+  #timeoutMs = campaignMs
 
   /** @param memory the state saved by a previous run */
   constructor(self: Attendee, expect: number, random: Random, memory: FoundingMemory<V> | undefined) {
@@ -108,6 +111,7 @@ export class FoundingCore<V> {
     const campaign = this.#campaign
     if (campaign !== undefined) {
       if (nowMs < campaign.untilMs) return this.#askAgain(campaign)
+      this.#timeoutMs = Math.min(2 * this.#timeoutMs, campaignMsMax)
       this.#giveUp(nowMs)
     }
     const invited = this.present(nowMs)
@@ -119,7 +123,7 @@ export class FoundingCore<V> {
     const begun: Campaign<V> = {
       ballot: { round, id: this.self.id },
       invited,
-      untilMs: nowMs + campaignMs,
+      untilMs: nowMs + this.#timeoutMs,
       promises: new Map(),
       accepts: new Set(),
       phase: 'preparing',

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
-import { FoundingCore } from '../../../lib/peer/founding/paxos.js'
+import { type Effects, FoundingCore, type Question } from '../../../lib/peer/founding/paxos.js'
 import { type SimOptions, type SimResult, simulateFounding } from './founding-sim.js'
 
 const chaos = { chaosMs: 40_000, endMs: 120_000 }
@@ -62,4 +62,24 @@ t.test('a promise outlives a restart: a lower ballot is refused', async (t) => {
   t.match(second.asked({ type: 'accept', ballot: { round: 2, id: 'a' }, value: 'x' }).answer, { type: 'refused' })
   t.match(second.asked({ type: 'accept', ballot: { round: 2, id: 'c' }, value: 'x' }).answer, { type: 'accepted' })
   t.match(second.asked({ type: 'prepare', ballot: { round: 3, id: 'a' } }).answer, { accepted: { value: 'x' } })
+})
+
+t.test('founders whose answers are slower than a first ballot still found a cluster', async (t) => {
+  const person = (id: string) => ({ id, name: id, address: id })
+  const cores = ['a', 'b'].map((id) => new FoundingCore<string>(person(id), 2, seededRandom(1), undefined))
+  const [proposer, other] = cores as [FoundingCore<string>, FoundingCore<string>]
+  const answerMs = 5_000
+  const due: { readonly atMs: number; readonly from: FoundingCore<string>; readonly question: Question<string> }[] = []
+  for (let nowMs = 0; nowMs < 60_000 && proposer.outcome === undefined; nowMs += 500) {
+    const carryOut = ({ ask, make }: Effects<string>): void => {
+      for (const from of cores)
+        if (ask?.to.includes(from.self)) due.push({ atMs: nowMs + answerMs, from, question: ask.question })
+      if (make !== undefined) carryOut(proposer.made(make.ballot, 'cluster'))
+    }
+    proposer.heard(other.self, { type: 'present' }, nowMs)
+    carryOut(proposer.tick(nowMs))
+    for (const { from, question } of due.filter(({ atMs }) => atMs === nowMs))
+      carryOut(proposer.heard(from.self, from.asked(question).answer, nowMs))
+  }
+  t.same(proposer.outcome, { type: 'decided', value: 'cluster' })
 })
