@@ -37,6 +37,7 @@ import { JoinServer } from './joining/join-server.js'
 import { LeaseKeeper } from './leases/lease-keeper.js'
 import { MachineHub } from './machines/hub.js'
 import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
+import { knownManagers } from './members/known-managers.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
 import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
 import { RoleKeeper } from './members/role-keeper.js'
@@ -258,11 +259,10 @@ export class Manager {
     const view = this.store.view()
     // Cached per version of the tables. Every worker registration needs this list, and building it scans all nodes.
     if (this.#managersKnown?.version !== view.version) {
-      const known = [...view.nodes()].flatMap(({ id, role, address }) => (role === 'manager' ? [{ node: id, address }] : []))
+      const known = knownManagers(this.#o.node, [...view.nodes()], this.#o.managers)
       this.#managersKnown = { version: view.version, known }
     }
-    const { known } = this.#managersKnown
-    return known.length > 0 ? known : this.#o.managers
+    return this.#managersKnown.known
   }
 
   /** The node ids of the voters, with '' for a voter whose node is not known here. */
