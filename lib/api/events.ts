@@ -1,6 +1,7 @@
 /** The public `events`. */
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
+import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId } from './call-options.js'
@@ -23,6 +24,12 @@ export function events(caller: ControlCaller, clock: Clock, o: EventOptions = {}
       { after, sinceMs: since.getTime() },
       headOf('events', withoutRequestId(o)),
     )
+    if (stale === true && items.length === 0 && !follow) {
+      // An empty answer has no event that could carry the mark.
+      const { voters, reachable } = (await caller.call('status', {}, headOf('events', withoutRequestId(o)))).quorum
+      const words = 'events refused: the manager has no quorum, and may lack the events of that time. Bring managers back'
+      throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, { voters, reachable })
+    }
     after = Math.max(after, newest) // a manager without quorum may be behind
     yield* stale === true ? items.map((event) => ({ ...event, stale })) : items
   }

@@ -55,6 +55,13 @@ await t.test('without a quorum each answer is marked or refused, and the writer 
   await Promise.all([
     t.rejects(leader.secrets.matches('password', 'wrong'), refused),
     t.rejects(leader.services.get('absent'), refused),
+    t.rejects(
+      leader
+        .events({ since: new Date(Date.now() + 60_000) })
+        [Symbol.asyncIterator]()
+        .next(),
+      refused,
+    ),
     t.resolveMatch(leader.services.get('web'), { stale: true }),
     t.resolveMatch(leader.services.versions('web'), [{ stale: true }]),
     t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),

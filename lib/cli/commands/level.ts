@@ -18,11 +18,12 @@ export function addLevelCommands(program: Command, act: Act): void {
 async function show(session: Session): Promise<ExitCode> {
   const cluster = await session.cluster()
   const { level = 1 } = await cluster.clusterStatus(session.call)
-  const { items } = await cluster.nodes.list(session.call)
+  const { items, stale } = await cluster.nodes.list(session.call)
+  if (stale) session.output.sayStale()
   const finding = findLevel({ level }, items)
   const waitsFor = finding.type === 'stay' ? finding.because : []
   const text = [`level ${level}`, ...waitsFor.map(obstacleText)]
-  session.output.value({ level, waitsFor }, text, String(level))
+  session.output.value({ level, waitsFor, ...(stale && { stale }) }, text, String(level))
   return exitCodes.done
 }
 
