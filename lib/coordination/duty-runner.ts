@@ -207,7 +207,9 @@ export class DutyRunner {
 
   warn(words: string, error?: unknown): void {
     const { label, wanted } = this.offer
-    const cause = error === undefined ? {} : { error: messageOf(error), ...(error instanceof Error && { stack: error.stack }) }
+    // The stack of a lost lease shows only skein's timers.
+    const hasStack = error instanceof Error && !isSkeinError(error, 'ERR_SKEIN_LEASE_LOST')
+    const cause = error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: error.stack }) }
     this.world.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
   }
 }

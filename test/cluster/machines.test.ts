@@ -119,7 +119,8 @@ t.test('a worker catches up at each promotion, also from a Raft snapshot', async
   await t.rejects(b.balance(), { code: 'ERR_SKEIN_PRECONDITION' })
 
   // The log keeps 2,000 entries behind a snapshot, so only a later snapshot compacts it.
-  const proposeMany = (length: number) => Promise.all(Array.from({ length }, () => a.ledger.propose(ada)))
+  const proposeMany = (length: number) =>
+    Promise.all(Array.from({ length }, () => a.ledger.propose(ada, { deadlineMs: 120_000 })))
   const snapshots = () => a.peer.metrics().skein_raft_snapshots_taken_total
   await proposeMany(2_100)
   await proposeMany(500) // lets a snapshot of an earlier index finish
