@@ -5,7 +5,7 @@ import { abortable } from '../../base/abort.js'
 import { oneOffSpec } from '../../model/one-off.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
-import type { ExitCode } from '../exit-codes.js'
+import { type ExitCode, exitCodeOf, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
 import { LogPrinter } from '../log-printer.js'
 import type { Session } from '../session.js'
@@ -29,7 +29,11 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   const { output, world, signal } = session
   const { services, jobs } = await session.cluster()
   const service = await services.get(ref, session.call)
-  const run = await jobs.run(oneOffSpec(service, command, env), session.call)
+  const run = await jobs.run(oneOffSpec(service, command, env), session.call).catch((error: unknown) => {
+    if (signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
+      output.say('the command may have started, and then runs on: skein job ls lists it, and skein service rm stops it')
+    throw error
+  })
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
   const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
