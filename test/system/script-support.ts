@@ -1,0 +1,38 @@
+/** A real peer, and the command line as a script calls it. */
+import { execFile } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { processDriver } from '../../lib/index.js'
+import { freshDir, startPeer } from '../cluster/support.js'
+
+t.setTimeout(300_000)
+const dir = freshDir(t)
+export const files = freshDir(t)
+export const peer = await startPeer(t, { dir, drivers: [processDriver()] })
+export const { services } = peer
+const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+
+/** `words` are split at spaces, and `more` are passed as they are. */
+export function skein(words: string, ...more: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, [main, '--dir', dir, ...words.split(' '), ...more], { cwd: files }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, stdout, stderr }),
+    )
+  })
+}
+
+export async function json(words: string, ...more: string[]) {
+  const { code, stdout } = await skein(`--format json ${words}`, ...more)
+  return { code, ...JSON.parse(stdout) }
+}
+
+export const deploy = { update_config: { monitor: '100ms' }, restart_policy: { condition: 'none' } }
+export const good = { command: 'sleep 1000', deploy }
+export const broken = { command: 'no-such-program', deploy }
+
+export function stack(verb: string, name: string, definitions: object) {
+  writeFileSync(join(files, `${name}.yaml`), JSON.stringify({ services: definitions }))
+  return json(`stack ${verb} -c ${name}.yaml ${name}`)
+}

@@ -1,0 +1,99 @@
+/** What a script that deploys stacks can rely on: outcomes, pruning and the order of removal, against a real peer. */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { eventually } from '../cluster/support.js'
+import { broken, deploy, files, good, services, skein, stack } from './script-support.js'
+
+await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
+  await stack('deploy', 's', { a: good, b: good })
+  t.match(await stack('deploy', 's', { a: broken, b: { ...good, environment: { A: '1' } }, c: broken }), {
+    code: 4,
+    services: [
+      { name: 's_a', outcome: 'rolled-back' },
+      { name: 's_b', outcome: 'converged', rollout: { phase: 'completed' } },
+      { name: 's_c', outcome: 'failed', running: 0 },
+    ],
+  })
+})
+
+await t.test('a deploy that only scales one service resumes no rollout of another', async (t) => {
+  const pausing = { ...deploy, update_config: { monitor: '100ms', failure_action: 'pause' } }
+  await stack('deploy', 'q', { a: { ...good, deploy: pausing }, b: good })
+  const a = { ...broken, deploy: pausing }
+  t.equal((await stack('deploy', 'q', { a, b: good })).code, 4)
+  const { specVersion } = await services.get('q_a')
+  t.equal((await stack('deploy', 'q', { a, b: { ...good, deploy: { ...deploy, replicas: 2 } } })).code, 4)
+  t.has(await services.get('q_a'), { specVersion })
+  const patient = { ...a, deploy: { ...pausing, update_config: { monitor: '1s', failure_action: 'pause' } } }
+  t.match(await stack('deploy --detach', 'q', { a: patient, b: good }), { updated: ['q_a'] }, 'a changed policy is a change')
+})
+
+await t.test('nothing is pruned, and no route moves, before the successor works', async (t) => {
+  const route = { 'x-skein-routes': ['shop.test'] }
+  const holders = async () =>
+    (await services.list()).items.filter(({ spec, running }) => spec.routes?.length && running > 0).map(({ name }) => name)
+  await stack('deploy', 'r', { old: { ...good, ...route } })
+  for (const flags of ['--prune', '--prune --detach']) {
+    t.has(await stack(`deploy ${flags}`, 'r', { blue: { ...broken, ...route } }), { code: 4 })
+    t.strictSame(await holders(), ['r_old'])
+  }
+  const nowhere = { ...good, deploy: { mode: 'global', placement: { constraints: ['node.labels.a==1'] } } }
+  t.match(await stack('deploy --prune', 'r', { agent: nowhere }), { code: 124, error: { message: /nothing is pruned/ } })
+  t.match(await stack('deploy --prune', 'r', { blue: good, green: { ...good, ...route } }), {
+    code: 0,
+    removed: ['r_old', 'r_agent'],
+  })
+  t.equal((await stack('deploy', 'r', { blue: { ...broken, ...route }, green: good })).code, 3)
+  t.strictSame(await holders(), ['r_green'])
+  t.equal((await stack('deploy', 'r', { blue: { ...good, ...route }, green: good })).code, 0)
+  t.strictSame(await holders(), ['r_blue'])
+  t.equal((await stack('deploy --detach', 'r', { green: { ...good, ...route }, blue: good })).code, 0)
+})
+
+await t.test('a pruned service whose port the successor needs is stopped, and returns if the successor fails', async (t) => {
+  // No process listens, so the port need not be free.
+  const ports = [{ target: 18_181, published: 18_181 }]
+  await stack('deploy', 'h', { old: { ...good, ports } })
+  const { code, created } = await stack('deploy --prune', 'h', { next: { ...broken, ports } })
+  t.strictSame([code, created], [4, []])
+  await eventually('the old service runs', async () => (await services.get('h_old')).running === 1)
+  const slow = { ...good, ports, healthcheck: { test: 'false', start_period: '10m' } }
+  t.equal((await stack('deploy --prune --timeout 5s', 'h', { next: slow })).code, 124)
+  await eventually('it also runs after a timeout', async () => (await services.get('h_old')).running === 1)
+  t.match(await stack('deploy --prune', 'h', { next: { ...good, ports } }), { code: 0, removed: ['h_old'] })
+})
+
+await t.test('a new successor passes its whole trial before anything is pruned', async (t) => {
+  await stack('deploy', 'w', { old: good })
+  const next = { command: ['sh', '-c', 'sleep 7; exit 1'], deploy: { ...deploy, update_config: { monitor: '10m' } } }
+  t.match(await stack('deploy --prune', 'w', { next }), { code: 4 })
+  t.equal((await services.get('w_old')).running, 1)
+})
+
+await t.test('all pruned services return if their common successor fails', async (t) => {
+  const [first, second] = [18_183, 18_184].map((port) => ({ target: port, published: port }))
+  await stack('deploy', 'm', { a: { ...good, ports: [first] }, b: { ...good, ports: [second] } })
+  t.equal((await stack('deploy --prune', 'm', { both: { ...broken, ports: [first, second] } })).code, 4)
+  t.strictSame([(await services.get('m_a')).desired, (await services.get('m_b')).desired], [1, 1])
+})
+
+await t.test('a pruned service stays stopped while an updated successor has its port', async (t) => {
+  const ports = [{ target: 18_182, published: 18_182 }]
+  await stack('deploy', 'u', { old: { ...good, ports }, next: good })
+  const pausing = { ...broken, ports, deploy: { ...deploy, update_config: { failure_action: 'pause' } } }
+  t.equal((await stack('deploy --prune', 'u', { next: pausing })).code, 4)
+  t.equal((await services.get('u_old')).desired, 0)
+  t.equal((await stack('deploy', 'u', { old: { ...good, ports }, next: good })).code, 0, 'the earlier files bring it back')
+})
+
+await t.test('stack rm stops a service only after the services that depend on it', async (t) => {
+  const noting = (name: string, first: string) => ({
+    ...good,
+    command: ['sh', '-c', `trap '${first} echo ${name} >> ${files}/ends; exit' TERM; touch ${files}/${name}; sleep 1000 & wait`],
+  })
+  await stack('deploy', 'o', { a: noting('db', ''), b: { ...noting('app', 'sleep 0.5;'), depends_on: ['a'] } })
+  await eventually('both have set their traps', async () => ['db', 'app'].every((name) => existsSync(join(files, name))))
+  t.equal((await skein('stack rm o')).code, 0)
+  t.equal(readFileSync(join(files, 'ends'), 'utf8'), 'app\ndb\n')
+})
