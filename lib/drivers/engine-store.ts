@@ -91,7 +91,13 @@ export interface EngineCalls {
    */
   findImage: [
     { readonly image: string },
-    { readonly id?: string; readonly digest?: string; readonly isUnproven?: boolean; readonly volumes?: readonly string[] },
+    {
+      readonly id?: string
+      readonly digest?: string
+      readonly isUnproven?: boolean
+      readonly createdAtMs?: number
+      readonly volumes?: readonly string[]
+    },
   ]
   /** Starts two containers for a few seconds. */
   checkHost: [Record<never, never>, readonly HostProblem[]]

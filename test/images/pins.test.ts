@@ -1,7 +1,14 @@
 import t from 'tap'
 import { isForeign, KeepList, markOf, namesToDelete, noteOf, variantName } from '../../lib/drivers/docker/image-marks.js'
 import { PullProgress } from '../../lib/drivers/docker/image-pull.js'
-import { choosePin, digestOfTag, isHomemade, unprovenDigests, withoutDigests } from '../../lib/manager/engines/choose-pin.js'
+import {
+  choosePin,
+  digestOfTag,
+  isHomemade,
+  rebuiltDigests,
+  unprovenDigests,
+  withoutDigests,
+} from '../../lib/manager/engines/choose-pin.js'
 import { canonicalImage, parseImage, parseRegistry, readImage } from '../../lib/model/image.js'
 
 const digest = `sha256:${'a'.repeat(64)}`
@@ -65,6 +72,19 @@ t.test('a digest that may be that of a local build counts only if the registry h
   t.ok(choosePin('x', { type: 'unreachable', why: '' }, holdings)?.localImage, 'without an answer, the engine’s image runs')
   t.equal(digestOfTag('nginx', [undefined, 'nginx', `nginx:1@${digest}`, `docker.io/library/nginx:latest@${digest}`]), digest)
   t.equal(digestOfTag('nginx', [`nginx:1@${digest}`]), undefined)
+})
+
+t.test('an image with an unproven digest counts as rebuilt only if it is younger than the deploy', async (t) => {
+  const cases = [
+    ['rebuilt', { id: 'new', digest: 'new', createdAtMs: 11 }, ['new']],
+    ['rebuilt in Podman', { id: 'i', digest: 'new', isUnproven: true, createdAtMs: 11 }, ['new']],
+    ['a stale copy', { id: 'old', digest: 'old', createdAtMs: 9 }, []],
+    ['the deployed image, from a clock that is ahead', { id: 'runs', digest: 'runs', createdAtMs: 11 }, []],
+    ['pulled into the classic store', { id: 'i', digest: 'new', createdAtMs: 11 }, []],
+    ['on an older node, which sends no date', { id: 'new', digest: 'new' }, []],
+  ] as const
+  for (const [name, held, rebuilt] of cases)
+    t.same(rebuiltDigests(new Map([['a', held]]), { digest: 'runs', atMs: 10 }), rebuilt, name)
 })
 
 t.test('an image is kept for its id, its digest under any name, a variant, or its tag', async (t) => {

@@ -156,6 +156,9 @@ t.test('a registry that is away stops no deploy and no rollback whose image the 
   t.match(await skein('service update a_app --image shop/app:1'), { code: 0, text: /warning: .*HTTP 503/ }, 'a kept version')
   t.equal(await who('a_app'), 'first')
   t.match(await deploy('a', 'shop/app:3', 1), { code: 1, text: /a_app was not changed/ })
+  await make('shop/app:1', 'rebuilt')
+  t.match(await deploy('a', 'shop/app:1', 1), { code: 0 })
+  t.equal(await who('a_app'), 'rebuilt', 'a rebuild replaces the digest')
   for (const name of ['a_app', 'b_app']) await services.remove(name, wait)
 })
 

@@ -18,14 +18,16 @@ export async function findImage(
   const { registry, repository } = parseImage(image)
   const found = await inspectImage(engine, image, signal)
   if (found === undefined) return {}
-  const { Id: id, RepoTags, RepoDigests } = found
+  const { Id: id, RepoTags, RepoDigests, Created } = found
   const volumes = Object.keys(found.Config?.Volumes ?? {})
   const held = { id, ...(volumes.length > 0 && { volumes }) }
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
   if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return held
-  return { ...held, digest, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
+  // An image need not have a date.
+  const createdAtMs = Date.parse(Created) || 0
+  return { ...held, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }
 }
 
 /**

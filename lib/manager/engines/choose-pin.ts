@@ -23,6 +23,20 @@ export function unprovenDigests(holdings: Holdings): readonly string[] {
   return [...new Set([...holdings.values()].flatMap((held) => (isUnproven(held) && held.digest) || []))]
 }
 
+/** A tag's digest in a service, and the time of that service's last change. */
+export interface Deployed {
+  readonly digest: string
+  readonly atMs: number
+}
+
+/**
+ * The unproven digests of images that were created after the deploy. Such an image is no stale copy of the tag, so it counts as a
+ * build while the registry cannot tell. The time of tagging would not do, because skein's own marks renew that time.
+ */
+export function rebuiltDigests(holdings: Holdings, { digest, atMs }: Deployed): readonly string[] {
+  return unprovenDigests(new Map([...holdings].filter(([, held]) => held.digest !== digest && (held.createdAtMs ?? 0) > atMs)))
+}
+
 /** The holdings without the digests that the registry does not have. */
 export function withoutDigests(holdings: Holdings, unknown: readonly string[]): Holdings {
   return new Map(

@@ -31,6 +31,7 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     digest: v.exactOptional(digest),
     isUnproven: v.exactOptional(v.boolean()),
     volumes: v.exactOptional(v.array(words)),
+    createdAtMs: v.exactOptional(v.number()),
   }),
   checkHost: v.array(v.object({ check: v.picklist(['rights', 'firewall', 'names']), text: words, remedy: words })),
   checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: words })),

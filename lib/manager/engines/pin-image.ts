@@ -3,10 +3,20 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import type { RegistryAnswer } from '../../drivers/engine-store.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
-import type { ServiceSpec } from '../../model/service.js'
+import type { Service, ServiceSpec } from '../../model/service.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
-import { choosePin, digestOfTag, type Holdings, isHomemade, isPinned, unprovenDigests, withoutDigests } from './choose-pin.js'
+import {
+  choosePin,
+  type Deployed,
+  digestOfTag,
+  type Holdings,
+  isHomemade,
+  isPinned,
+  rebuiltDigests,
+  unprovenDigests,
+  withoutDigests,
+} from './choose-pin.js'
 import { type Engines, lookUpMs } from './engines.js'
 
 export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
@@ -41,7 +51,7 @@ export async function resolveImage(
   const suitable = engines.nodes(spec.placement?.constraints)
   const asked = (suitable.length > 0 ? suitable : engines.nodes()).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image }, lookUpMs)
-  const known = digestOfTag(image, pinnedImages(store.view(), spec.name))
+  const known = lastDeployed(store.view(), image, spec.name)
   const hasCopy = known !== undefined || found.some(({ answer }) => answer.id !== undefined)
   const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
@@ -49,15 +59,22 @@ export async function resolveImage(
     askRegistry(world, reference, found[0]?.node, Math.max(1, Math.min(withinMs, endMs - clock.now()))),
   )
   const was = store.view().serviceByName(spec.name)?.spec.task
-  const pin = choosePin(image, answer, holdings, was, known)
+  const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
+  const pin = choosePin(image, answer, withoutDigests(holdings, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
   const why = answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry))
   if (pin === undefined && was !== undefined && isPinned(was))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
   const digest = pin?.image?.split('@')[1]
-  if (digest === undefined) return { spec: pinned }
-  const warning = `${spec.name}: ${image} stays at ${digest.slice(0, 19)}, which the cluster has: ${why}`
+  const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))
+  const leavesDigest = holders.length > 0 && digestOfTag(image, [was?.image]) !== undefined
+  if (digest === undefined && !leavesDigest) return { spec: pinned }
+  const outcome =
+    digest === undefined
+      ? `is now the local image of ${holders.join(', ')}`
+      : `stays at ${digest.slice(0, 19)}, which the cluster has`
+  const warning = `${spec.name}: ${image} ${outcome}: ${why}`
   world.logger.warn({}, warning)
   return { spec: pinned, warning }
 }
@@ -80,19 +97,25 @@ async function askAbout(
   return { holdings, answer: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
 }
 
-/** The images of all services, the latest first, and then those of their earlier versions. The named service leads both parts. */
-function pinnedImages(view: View, name: string): readonly (string | undefined)[] {
+/** Looks in all services, the latest first, and then in their earlier versions. The named service leads both parts. */
+function lastDeployed(view: View, image: string, name: string): Deployed | undefined {
   const services = [...view.services()].sort(
     (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
   )
-  const earlier = services.flatMap(({ id, previous, kept = [] }) => [
+  const earlier = ({ id, previous, kept = [] }: Service) => [
     previous,
     ...kept
       .map(({ specVersion }) => specVersion)
       .sort((a, b) => b - a)
       .map((specVersion) => view.spec(id, specVersion)),
-  ])
-  return [...services.map(({ spec }) => spec), ...earlier].map((spec) => spec?.task.image)
+  ]
+  for (const specsOf of [({ spec }: Service) => [spec], earlier])
+    for (const service of services) {
+      const images = specsOf(service).map((spec) => spec?.task.image)
+      const digest = digestOfTag(image, images)
+      if (digest !== undefined) return { digest, atMs: service.updatedAtMs }
+    }
+  return undefined
 }
 
 /** Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet. */
