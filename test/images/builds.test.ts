@@ -29,6 +29,7 @@ t.test("the classic builder never gets BuildKit's syntax", async (t) => {
   t.equal(mayRetryClassic(plain, 'no BuildKit', []), true)
   t.equal(mayRetryClassic(plain, 'exit code: 1', []), false)
   t.equal(mayRetryClassic(plain, 'exit code: 1', ['#2 /etc/hosts: Read-only file system']), true)
+  t.equal(mayRetryClassic(plain, 'exit code: 1', ['#2 [2/2] RUN test -f /.dockerenv']), true)
   t.same(platformArgs(plain, { image, platform: 'linux/arm/v7' }, old), { TARGETARCH: 'arm' })
 })
 

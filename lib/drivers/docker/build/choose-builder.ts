@@ -26,11 +26,11 @@ export function chooseBuilder(
 
 /**
  * Whether the classic builder gets a file that BuildKit failed to build. A failed command would fail again, unless it wrote to
- * /etc/hosts or /etc/resolv.conf, which only BuildKit mounts read-only.
+ * /etc/hosts or /etc/resolv.conf, which only BuildKit mounts read-only, or looked for /.dockerenv, which BuildKit omits.
  */
 export function mayRetryClassic({ buildKitSyntax }: DockerfileFacts, failure: string, output: readonly string[]): boolean {
   if (buildKitSyntax !== undefined) return false
-  return !/exit code: \d+/.test(failure) || output.some((line) => /read-only file system/i.test(line))
+  return !/exit code: \d+/.test(failure) || output.some((line) => /read-only file system|\/\.dockerenv/i.test(line))
 }
 
 /** The arguments that BuildKit sets by itself, as far as the file asks for them. The classic builder would leave them empty. */
