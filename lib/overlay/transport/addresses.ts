@@ -6,6 +6,8 @@ export interface InterfaceAddress {
   readonly address: string
   readonly family: string
   readonly internal: boolean
+  /** On a bridge of a container engine. Other machines cannot dial such an address, and often have the same one. */
+  readonly isEngineBridge?: boolean
 }
 
 /**
@@ -44,7 +46,7 @@ export function parseAddress(text: string, option = 'address'): HostPort {
 
 /**
  * The `host:port` others should dial: `advertise` (its port 0 means the bound one), else the bound address; a wildcard
- * host becomes this machine's first outside address (IPv4 before IPv6), or loopback when it has none.
+ * host becomes this machine's first outside address (IPv4 before IPv6, an engine's bridge last), or loopback when it has none.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function addressToAdvertise(
@@ -66,6 +68,8 @@ export function addressToAdvertise(
   }
   if (!wildcards.has(host)) return formatHostPort({ host, port })
   const outside = interfaces.filter(({ internal, address }) => !internal && !address.toLowerCase().startsWith('fe80:'))
-  const best = outside.find(({ family }) => family === 'IPv4') ?? outside[0]
+  const dialable = outside.filter(({ isEngineBridge }) => !isEngineBridge)
+  const candidates = dialable.length > 0 ? dialable : outside
+  const best = candidates.find(({ family }) => family === 'IPv4') ?? candidates[0]
   return formatHostPort({ host: best?.address ?? '127.0.0.1', port })
 }

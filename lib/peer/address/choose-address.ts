@@ -34,10 +34,10 @@ export function findAddress(
   const outside = interfaces.filter(({ internal, address }) => !internal && !unanswered.test(address))
   const here = [home, told].find((each) => outside.some(({ address }) => address === parseAddress(each).host))
   if (here !== undefined) return { state: 'found', address: here }
-  if (outside.length === 0)
-    return loopback.test(parseAddress(told).host) ? { state: 'found', address: told } : { state: 'nowhere' }
   const to = hostsOf(others)
-  if (to.length > 0) return { state: 'asks-routes', to }
+  if (to.length > 0 && outside.length > 0) return { state: 'asks-routes', to }
+  if (outside.every(({ isEngineBridge }) => isEngineBridge))
+    return loopback.test(parseAddress(told).host) ? { state: 'found', address: told } : { state: 'nowhere' }
   return { state: 'found', address: addressToAdvertise(bound, undefined, outside) }
 }
 

@@ -35,9 +35,13 @@ export function thisMachine(): Machine {
   }
 }
 
+const engineBridges = /^(?:docker0|docker_gwbridge|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/
+
 /** Addresses this machine has now. */
 export function thisMachinesAddresses(): readonly InterfaceAddress[] {
-  return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
+    addresses.map((address) => (engineBridges.test(name) ? { ...address, isEngineBridge: true } : address)),
+  )
 }
 
 /** The local source address for packets to `host`; undefined if there is no route. Sends nothing. */

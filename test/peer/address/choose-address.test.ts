@@ -4,7 +4,7 @@ import { AddressCore, findAddress, findingByRoute, namedAddress } from '../../..
 
 const lo: InterfaceAddress = { address: '127.0.0.1', family: 'IPv4', internal: true }
 const v4 = (address: string): InterfaceAddress => ({ address, family: 'IPv4', internal: false })
-const bridge = v4('172.17.0.1')
+const bridge = { ...v4('172.17.0.1'), isEngineBridge: true }
 const bound = '0.0.0.0:7946'
 const told = '10.0.0.1:7946'
 const others = ['10.0.0.7:7946']
@@ -29,6 +29,13 @@ t.test('a lost address is replaced by the one that routes to the other managers'
   t.same(findingByRoute([undefined], bound, [lo, bridge]), { state: 'nowhere' }, 'a container bridge is not used')
   t.same(findingByRoute(['127.0.0.1'], bound, now), { state: 'nowhere' })
   t.same(findAddress(told, told, bound, now.slice(2), []), { state: 'found', address: '10.0.0.2:7946' }, 'nobody else is there')
+})
+
+t.test("a lone manager does not move to an engine's bridge", async (t) => {
+  t.same(findAddress(told, told, bound, [lo, bridge], []), { state: 'nowhere' })
+  t.same(findAddress(told, told, bound, [lo, bridge, v4('10.0.0.2')], []), { state: 'found', address: '10.0.0.2:7946' })
+  const v6 = { address: '2001:db8::1', family: 'IPv6', internal: false }
+  t.same(findAddress(told, told, '[::]:7946', [lo, bridge, v6], []), { state: 'found', address: '[2001:db8::1]:7946' })
 })
 
 t.test('a machine can lose all addresses, but a loopback-only machine keeps loopback', async (t) => {
