@@ -9,6 +9,7 @@ import { type Dependency, resolveDependency } from '../model/order.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import { waitsForData } from '../model/volume.js'
 import type { View } from '../store/view.js'
 import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
@@ -69,6 +70,8 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
     return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
   }
   const reason = `waits for ${name} to ${goals[condition]}`
+  const held = waitingForData(view, other)
+  if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${held.message}`, isStuck: true }
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
   if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
   if (meets(run, condition)) return open
@@ -91,6 +94,14 @@ function meets(run: Run, condition: Required<Dependency>['condition']): boolean 
 /** The waiting version may rely on the version of its dependency that has just failed. */
 function wasRolledBackDuring({ rollout }: Service, { rollout: waiting }: Service): boolean {
   return rollout?.rollback?.failure !== undefined && waiting?.phase === 'updating' && rollout.phaseAtMs >= waiting.phaseAtMs
+}
+
+/** Such a task has no deadline, so only an operator ends its wait. */
+function waitingForData(view: View, { id }: Service): Task | undefined {
+  for (const slot of view.census(id).unsteady) {
+    for (const task of view.tasksOfSlot(id, slot)) if (task.observed === 'preparing' && waitsForData(task.message)) return task
+  }
+  return undefined
 }
 
 /** True if the dependency is paused, lacks a node, or may keep failing without end. */

@@ -4,6 +4,7 @@ import t from 'tap'
 import { keptRows } from '../../lib/backup/kept-rows.js'
 import { neverStartedMessage, type Task } from '../../lib/model/task.js'
 import { dataWaitWords } from '../../lib/model/volume.js'
+import { gateOf } from '../../lib/orchestrator/index.js'
 import { planPlacement, reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { boundVolumesOfTask } from '../../lib/store/volume-queries.js'
@@ -209,6 +210,17 @@ t.test('a rollout that waits for the node with the data names that node', async 
     cluster.plan()
   }
   t.match(cluster.tables.service(db)?.rollout?.reason, /^slot 1 has its volume data on \S+, which cannot take the task$/)
+})
+
+t.test('a service behind a dependency that waits for its data is stuck, and gives the reason', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', shape(1, ['data']))
+  const web = cluster.service('web', { ...shape(1, []), dependsOn: [{ service: 'db' }] })
+  cluster.plan()
+  cluster.observe(cluster.tasks(db)[0] as Task, 'preparing', `${dataWaitWords}it is missing`)
+  const [service, spec] = [cluster.tables.service(web), cluster.tables.spec(web, 1)]
+  assert(service && spec)
+  t.match(gateOf(cluster.tables, service, spec), { isStuck: true, reason: /and db waits for its data: it is missing$/ })
 })
 
 t.test('a mark survives snapshots, backups and a node that joins again under its name', async (t) => {
