@@ -87,6 +87,11 @@ export class HeldLease {
     return Math.min(this.#ttlMs / 5, renewEveryMsMax)
   }
 
+  /** True if a request for a claim would wait behind others of this process. */
+  get isCrowded(): boolean {
+    return !this.#shared.asks.hasRoom
+  }
+
   get signal(): AbortSignal {
     return this.#ended.signal
   }
@@ -104,13 +109,13 @@ export class HeldLease {
 
   /**
    * Repeats a write until it has an answer.
-   * @param unwanted If this signal aborts while the write waits behind a burst, the write is not sent.
-   * @throws {SkeinError} a final refusal, ERR_SKEIN_ABORTED if the lease ends, or the reason of `unwanted`
+   * @param beforeSending Called when the write has waited for its turn in a burst. It throws to cancel the write.
+   * @throws {SkeinError} a final refusal, ERR_SKEIN_ABORTED if the lease ends, or what `beforeSending` throws
    */
-  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0], unwanted?: AbortSignal): Promise<LeaseVerbs[V][1]> {
+  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0], beforeSending?: () => void): Promise<LeaseVerbs[V][1]> {
     return (verb === 'claims.ask' ? this.#shared.asks : this.#shared.others).pass(() => {
       if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
-      unwanted?.throwIfAborted()
+      beforeSending?.()
       return this.#write(verb, params)
     })
   }

@@ -46,14 +46,20 @@ export async function acquireLock(
       givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${words}`)),
     )
   }
+  const awaitAnswer = (): void =>
+    limit(answerMs, answerMs, 'no-answer', `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
   let claim: OwnClaim | undefined
   try {
     // If the lease is lost during the wait, ask again under a new lease.
     for (;;) {
       givenUp.signal.throwIfAborted()
-      limit(answerMs, answerMs, 'no-answer', `the cluster did not answer within ${answerMs} ms; ${checkManagers}`)
+      awaitAnswer()
       claim = new OwnClaim(await abortable(pool.getInOrder(terms), givenUp.signal, label), makeId(random))
-      await abortable(claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }), givenUp.signal, label)
+      // A call without a time limit waits out a burst. If the cluster is silent meanwhile, the end of the lease ends the wait.
+      const isPatient = claim.lease.isCrowded && waitMs === Number.POSITIVE_INFINITY
+      if (isPatient) cancelTimer?.()
+      const asked = claim.ask({ name, kind: 'lock', ifFree: clock.now() >= endMs }, isPatient ? awaitAnswer : undefined)
+      await abortable(asked, givenUp.signal, label)
       limit(
         Math.ceil(endMs - clock.now()),
         waitMs,

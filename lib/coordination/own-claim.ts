@@ -40,11 +40,14 @@ export class OwnClaim implements ClaimListener {
   }
 
   /** Resolves once the claim is in the queue or has ended. @throws {SkeinError} the cluster's refusal */
-  async ask(request: Wanted & { readonly ifFree: boolean }): Promise<void> {
+  async ask(request: Wanted & { readonly ifFree: boolean }, onSent?: () => void): Promise<void> {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
-    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id }, this.#ended.signal)
+    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id }, () => {
+      this.#ended.signal.throwIfAborted()
+      onSent?.()
+    })
     this.#asked = answer.then(
       () => 'queued',
       () => 'refused',

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { unknownOutcome } from '../../lib/api/control.js'
+import { pause } from '../../lib/base/pause.js'
 import { SimCluster } from './sim-cluster.js'
 
 async function held(network: 'up' | 'nat' = 'up') {
@@ -217,4 +218,19 @@ t.test('in a burst of locks the excess waits in order, and a request that was gi
     fences.toSorted((x, y) => x - y),
   )
   t.equal(cluster.harness.log.length - entries, 1_500)
+})
+
+t.test('time behind a burst does not count as silence of the cluster, and real silence still ends every call', async (t) => {
+  const { cluster, b } = await held()
+  await cluster.settle(b.app.locks.acquire('opens the lease'))
+  const burst = (name: string) =>
+    Promise.allSettled(Array.from({ length: 1_100 }, (_, at) => b.app.locks.acquire(`${name}-${at}`)))
+  const { verbs } = cluster.leader
+  const slowly: (typeof verbs)['claims.ask'] = (request, head) =>
+    pause(b.clock, 3_000).then(() => verbs['claims.ask'](request, head))
+  b.stuckWith = { ...cluster.leader, verbs: { ...verbs, 'claims.ask': slowly } }
+  b.answerMs = 5_000
+  t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))
+  b.network = 'cut'
+  t.ok((await cluster.settle(burst('cut'))).every(({ status }) => status === 'rejected'))
 })

@@ -106,6 +106,8 @@ export class SimProcess {
   network: 'up' | 'cut' | 'rejected' | 'nat' = 'up'
   /** The error of a call that gets no answer. */
   silence: SkeinError = linkLost
+  /** How long a call waits for its answer. */
+  answerMs = 1_000
   stuckWith: Leader | undefined
   wallShiftMs = 0
   readonly #cluster: SimCluster
@@ -188,7 +190,7 @@ export class SimProcess {
   #call(verb: keyof LeaseVerbs, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
-    const cancel = this.clock.after(1_000, () => result.reject(this.silence))
+    const cancel = this.clock.after(this.answerMs, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
       const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, head)
       await Promise.allSettled([answer])
