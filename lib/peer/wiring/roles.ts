@@ -1,6 +1,5 @@
 /** Start-up steps for a peer's work: the manager, if it is one, and the agent. */
 
-import { join } from 'node:path'
 import { Agent } from '../../agent/index.js'
 import { deferred } from '../../base/deferred.js'
 import type { Coordinator } from '../../coordination/index.js'
