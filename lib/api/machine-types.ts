@@ -66,6 +66,8 @@ export interface MachineInfo {
   /** The commands since the checkpoint, and their size. */
   readonly tailCommands: number
   readonly tailBytes: number
+  /** A copy that replays checks its results up to this index against a digest. Absent until the first digest is written. */
+  readonly digestIndex?: number
   /** The version of the code that applies commands now. */
   readonly version?: number
   /** The copies that differ, have stopped or cannot take a snapshot, on the managers that answer. Absent if there are none. */

@@ -134,8 +134,10 @@ t.test('a canary can be taken back until it sends a command; then the old copies
 t.test('after a crash, other code does not replay: it stops until the old code has left a checkpoint', async (t) => {
   await using cluster = await deployment(t, [v1])
   await cluster.propose(0, 100)
-  const { version } = await cluster.app(0).peer.machines.list()
-  await eventually('the digest', async () => (await cluster.app(0).peer.machines.list()).version > version)
+  const { machines } = cluster.app(0).peer
+  await eventually('the digest', async () =>
+    (await machines.list()).items.some(({ index, digestIndex }) => digestIndex === index),
+  )
   const crashed = freshDir(t)
   cpSync(cluster.dirs[0] as string, crashed, { recursive: true })
   await cluster.deploy(0, v2, crashed)

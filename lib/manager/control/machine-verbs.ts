@@ -24,7 +24,15 @@ export function machineVerbs(
   }
 }
 
-function present({ name, lastIndex, checkpoint, tailCommands, tailBytes, version }: Machine): MachineInfo {
+function present({ name, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {
   const checkpointBytes = checkpoint?.sizeBytes ?? 0
-  return { name, index: lastIndex, checkpointBytes, tailCommands, tailBytes, ...(version !== undefined && { version }) }
+  return {
+    name,
+    index: lastIndex,
+    checkpointBytes,
+    tailCommands,
+    tailBytes,
+    ...(digest && { digestIndex: digest.to }),
+    ...(version !== undefined && { version }),
+  }
 }
