@@ -56,9 +56,9 @@ t.test('an unknown event and an ignored option are reported to the logger of the
   const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
   const peer = await startPeer(t, { logger })
   const url = await peer.invite('worker')
-  await t.rejects(connect(url, { discover: 'yes' as never }), { message: 'connect: discover: expected true or false' })
-  const client = await connect(url, { logger })
+  const client = await connect(url, { logger, discover: 'yes' as never })
   t.teardown(() => client.stop())
+  t.ok(warnings.some((words) => words.startsWith("connect: discover: expected true or false, got 'yes'")))
   const listener = (): void => undefined
   warnings.length = 0
   for (const event of ['leader', 'role', 'member', 'stall', 'error', 'newListener', 'removeListener', Symbol('own'), 'leadr'])

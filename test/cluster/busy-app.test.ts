@@ -33,13 +33,6 @@ await t.test('a burst of locks is granted whole, and other calls go on', async (
   t.same((await worker.locks.list()).items, [])
 })
 
-await t.test('connect warns of a value of discover that is not a boolean', async (t) => {
-  const warnings: string[] = []
-  const logger = { debug() {}, info() {}, warn: (_: object, words: string) => warnings.push(words), error() {} }
-  await using _client = await connect(await leader.invite('worker'), { discover: 1 as never, logger })
-  t.match(warnings, [/^connect: discover: expected true or false, got 1/])
-})
-
 await t.test('without a quorum each answer is marked or refused, and the writer of an ephemeral key is told', async (t) => {
   const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager'), timing })
   await eventually('two voters', async () => leader.status().quorum.voters === 2)

@@ -96,7 +96,6 @@ t.test('escaping any unreserved characters of a path changes neither its route n
     const route = { host: '*', path: spelled(prefix) }
     const asked = spelled(prefix) + rest
     const found = new RouteIndex([{ host: '*', path: '/' }, route]).find('a.test', asked)
-    if (found !== route || withoutPrefix(asked, route.path) !== rest) t.fail(`${asked} below ${route.path}`)
+    t.ok(found === route && withoutPrefix(asked, route.path) === rest, `${asked} below ${route.path}`)
   }
-  t.pass('all 300 spellings match')
 })

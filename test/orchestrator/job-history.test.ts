@@ -100,8 +100,7 @@ t.test('every time of a schedule is either served or named in one event', async 
     }
     return nextMs > cluster.nowMs && nextMs - minuteMs <= cluster.nowMs
   })
-  fc.assert(property, { seed: 5, numRuns: 60 })
-  t.pass()
+  t.doesNotThrow(() => fc.assert(property, { seed: 5, numRuns: 60 }))
 })
 
 t.test('runs push out neither a change nor a failed run', async (t) => {
