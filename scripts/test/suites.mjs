@@ -49,6 +49,7 @@ const impure = [
 
 /** Seeded simulations and fuzzing that take several seconds a file. */
 const simulations = [
+  'compose/budget',
   'coordination/chaos',
   'dispatcher/leader-change',
   'dispatcher/registration-limit',
