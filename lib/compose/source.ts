@@ -38,6 +38,8 @@ export interface SourceScalar {
 
 /** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
 const characterBytes = 16
+/** Allows for 2,000 files, which take about a second to read. */
+const fileBytes = 32 * 1024
 
 const mergeTags: Readonly<Record<string, SourceEntry['merge']>> = { '!reset': 'reset', '!override': 'override' }
 
@@ -62,7 +64,7 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
  * @param linesBefore Added to every line number (see `LineBook`).
  */
 export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
-  findings.budget.spend(characterBytes * (text.length + 256), { path: '', line: linesBefore + 1 })
+  findings.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
   const before = findings.problems.length
   const lines = new LineCounter()
   let document: Document.Parsed
