@@ -135,3 +135,10 @@ t.test('a replica that restores a snapshot midway ends with the same rows', asyn
   }
   t.strictSame([...replica.view().leases.rows()], [...store.view().leases.rows()])
 })
+
+t.test('the judge allows a repeat that began before a success was listed, and no later one', async (t) => {
+  const run = (fence: number): Act => ({ type: 'begin', name: 'run-once', node: 'a', fence, atMs: fence, forMs: 1 })
+  const done = (newestFence: number): Act => ({ type: 'done', name: 'run-once', node: 'a', fence: 1, atMs: 9, newestFence })
+  t.same(violations([run(1), run(2), done(2)]), [])
+  t.same(violations([run(1), done(1), run(2), done(2)]), ['run-once: time 1 started twice'])
+})

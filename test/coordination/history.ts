@@ -12,6 +12,11 @@ export interface Act {
   /** On a clock that all processes share. */
   readonly atMs: number
   readonly forMs?: number
+  /**
+   * For `done`: the newest run when the success was listed. A late success cannot prevent a repeat that has begun. Fences give
+   * that order, because the faults shift the clock behind the listed times.
+   */
+  readonly newestFence?: number
 }
 
 export const names = ['leader', 'one', 'two', 'lock', 'skip', 'run-once'] as const
@@ -50,11 +55,10 @@ export async function runWorkload(
       await using lock = await app.locks.acquire('lock', { leaseMs })
       await work('lock', lock, 5)
       const listed = (await app.duties.list()).items.find(({ name }) => name === 'run-once')
-      const ok = listed?.runs.find(({ outcome }) => outcome === 'ok')
-      // A success that is reported late cannot prevent a repeat that has already begun.
-      const isLate = listed?.runs.some(({ fence, startedAt }) => ok && fence > ok.fence && Number(startedAt) < Number(ok.endedAt))
-      if (ok !== undefined && !isLate)
-        record({ type: 'done', name: 'run-once', node: ok.node, fence: Number(ok.fence), atMs: nowMs() })
+      const [runs, atMs] = [listed?.runs ?? [], nowMs()]
+      const newestFence = Math.max(...runs.map(({ fence }) => Number(fence)))
+      for (const { node, fence } of runs.filter(({ outcome }) => outcome === 'ok').slice(0, 3))
+        record({ type: 'done', name: 'run-once', node, fence: Number(fence), newestFence, atMs })
     } catch {
       await pause(clock, 100, stopped) // the faults make calls fail and locks end
     }
@@ -67,7 +71,10 @@ export function violations(history: readonly Act[]): string[] {
   const newest = new Map<string, Act>()
   const begun = new Set<string>()
   const starts = new Map<string, Act>()
-  const done = new Set(history.filter(({ type }) => type === 'done').map(({ fence }) => fence))
+  /** For each successful run, the fence after which no repeat may start. */
+  const done = new Map<number, number>()
+  for (const { fence, newestFence } of history)
+    if (newestFence !== undefined) done.set(fence, Math.min(newestFence, done.get(fence) ?? newestFence))
   for (const act of [...history].sort((a, b) => a.atMs - b.atMs)) {
     const { type, name, node, fence, forMs } = act
     const last = newest.get(name)
@@ -79,7 +86,7 @@ export function violations(history: readonly Act[]): string[] {
     begun.add(`${name} ${fence}`)
     if (forMs === undefined) continue
     const earlier = starts.get(`${name} ${forMs}`)
-    if (earlier !== undefined && (name !== 'run-once' || done.has(earlier.fence)))
+    if (earlier !== undefined && (name !== 'run-once' || fence > (done.get(earlier.fence) ?? fence)))
       found.push(`${name}: time ${forMs} started twice`)
     starts.set(`${name} ${forMs}`, act)
   }
