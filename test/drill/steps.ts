@@ -1,0 +1,149 @@
+/**
+ * What can happen to the shop, and how it is written down. The real drill and the simulated one play the same steps.
+ *
+ * A step is one action, or two that overlap: `deploy slow + 3s power-cut db 20s` cuts the power three seconds into the deploy.
+ */
+
+export const hostNames = ['h1', 'h2', 'h3'] as const
+export type HostName = (typeof hostNames)[number]
+
+/** `db` and `cache` are the hosts with that service's data. A role is looked up when its action begins. */
+export const targets = [...hostNames, 'leader', 'db', 'cache'] as const
+export type Target = (typeof targets)[number]
+
+/** A `slow` version is good, but takes long to become healthy. */
+export const versions = ['good', 'crashing', 'never-healthy', 'slow'] as const
+export type Version = (typeof versions)[number]
+
+/** What the operator asks of skein. */
+export type Change =
+  | { readonly kind: 'deploy'; readonly version: Version }
+  | { readonly kind: 'change-secret' }
+  | { readonly kind: 'change-label' }
+  | { readonly kind: 'update-db' }
+  /** The service gets another name in the file, which is deployed with `--prune`. */
+  | { readonly kind: 'rename'; readonly service: 'app' | 'web'; readonly version: 'good' | 'crashing' }
+  | { readonly kind: 'rollback' }
+  /** Deploys a good version, pauses its rollout for `seconds`, and resumes it. */
+  | { readonly kind: 'pause'; readonly seconds: number }
+  | { readonly kind: 'scale'; readonly replicas: number }
+  /** The host is activated again `seconds` after the drain has ended. */
+  | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
+  | { readonly kind: 'run-job' }
+  /** Writes the cluster's backup and a dump of the database. */
+  | { readonly kind: 'backup' }
+
+/** What happens to the machines. A fault is repaired after its `seconds`, or at once. */
+export type Fault =
+  | { readonly kind: 'restart-peer'; readonly host: Target; readonly tasks: 'keep-tasks' | 'stop-tasks' }
+  | { readonly kind: 'restart-engine'; readonly host: Target }
+  | { readonly kind: 'reboot'; readonly host: Target }
+  | { readonly kind: 'power-cut'; readonly host: Target; readonly seconds: number }
+  | { readonly kind: 'cut-cable'; readonly host: Target; readonly seconds: number }
+  | { readonly kind: 'fill-disk'; readonly host: Target; readonly seconds: number }
+  /** The disk is destroyed, and the host joins again under its name and address. */
+  | { readonly kind: 'reinstall'; readonly host: Target }
+  | { readonly kind: 'registry-away'; readonly seconds: number }
+
+/** These replace every peer, so nothing overlaps them. */
+export type Renewal =
+  /** All managers lose their directories, and a new cluster is made from the last backup. The tasks' data stays. */
+  | { readonly kind: 'restore' }
+  /** Only as the first step: the cluster is founded with the previous release, and is upgraded peer by peer. */
+  | { readonly kind: 'upgrade' }
+
+export type Action = Change | Fault | Renewal
+
+export interface Step {
+  readonly action: Action
+  readonly meanwhile?: { readonly afterSeconds: number; readonly action: Fault }
+}
+
+const seconds = /^\d{1,3}s$/
+const count = /^[1-9]$/
+
+/** The words that follow each kind, in order. */
+const changeWords = {
+  deploy: { version: versions },
+  'change-secret': {},
+  'change-label': {},
+  'update-db': {},
+  rename: { service: ['app', 'web'], version: ['good', 'crashing'] },
+  rollback: {},
+  pause: { seconds },
+  scale: { replicas: count },
+  drain: { host: targets, seconds },
+  'run-job': {},
+  backup: {},
+} satisfies Record<Change['kind'], Words>
+
+const faultWords = {
+  'restart-peer': { host: targets, tasks: ['keep-tasks', 'stop-tasks'] },
+  'restart-engine': { host: targets },
+  reboot: { host: targets },
+  'power-cut': { host: targets, seconds },
+  'cut-cable': { host: targets, seconds },
+  'fill-disk': { host: targets, seconds },
+  reinstall: { host: targets },
+  'registry-away': { seconds },
+} satisfies Record<Fault['kind'], Words>
+
+type Words = Readonly<Record<string, readonly string[] | RegExp>>
+
+const wordsByKind = new Map<string, Words>(Object.entries({ ...changeWords, ...faultWords, restore: {}, upgrade: {} }))
+
+export const kinds = [...wordsByKind.keys()]
+
+export function isFault(action: Action): action is Fault {
+  return action.kind in faultWords
+}
+
+export function formatStep({ action, meanwhile }: Step): string {
+  const first = formatAction(action)
+  return meanwhile === undefined ? first : `${first} + ${meanwhile.afterSeconds}s ${formatAction(meanwhile.action)}`
+}
+
+export function formatAction(action: Action): string {
+  const values = new Map(Object.entries(action))
+  const fields = Object.keys(wordsByKind.get(action.kind) ?? {})
+  return [action.kind, ...fields.map((field) => `${values.get(field)}${field === 'seconds' ? 's' : ''}`)].join(' ')
+}
+
+/** Steps are separated by `;` or by line ends, and `#` begins a comment. Throws an error that names the step. */
+export function parseSteps(text: string): Step[] {
+  const lines = text.replace(/#.*/g, '').split(/[;\n]/)
+  return lines
+    .map((line) => line.trim())
+    .filter(Boolean)
+    .map(parseStep)
+}
+
+function parseStep(line: string, index: number): Step {
+  const refuse = (reason: string): never => {
+    throw new Error(`step ${index + 1}, "${line}": ${reason}`)
+  }
+  const [first = [], second, third] = line.split('+').map((part) => part.trim().split(/\s+/))
+  const action = parseAction(first, refuse)
+  if (action.kind === 'upgrade' && index > 0) refuse('upgrade can only be the first step')
+  if (second === undefined) return { action }
+  if (third !== undefined) refuse('at most two actions can overlap')
+  if (action.kind === 'restore' || action.kind === 'upgrade') refuse(`nothing can overlap ${action.kind}`)
+  const delay = seconds.test(second[0] ?? '') ? second.shift() : undefined
+  const fault = parseAction(second, refuse)
+  if (!isFault(fault)) return refuse(`the second action must be one of ${Object.keys(faultWords).join(', ')}`)
+  return { action, meanwhile: { afterSeconds: Number.parseInt(delay ?? '0', 10), action: fault } }
+}
+
+function parseAction([kind = '', ...words]: readonly string[], refuse: (reason: string) => never): Action {
+  const fields = Object.entries(wordsByKind.get(kind) ?? refuse(`expected one of ${kinds.join(', ')}`))
+  const usage = fields.map(([, form]) => (form instanceof RegExp ? (form === seconds ? 'SECONDSs' : '1…9') : form.join('|')))
+  const fits = fields.every(([, form], at) =>
+    form instanceof RegExp ? form.test(words[at] ?? '') : form.includes(words[at] ?? ''),
+  )
+  if (!fits || words.length !== fields.length) refuse(`expected ${[kind, ...usage].join(' ')}`)
+  const values = fields.map(([field, form], at) => [
+    field,
+    form instanceof RegExp ? Number.parseInt(words[at] ?? '', 10) : words[at],
+  ])
+  return { kind, ...Object.fromEntries(values) }
+}

@@ -1,0 +1,86 @@
+/** Draws the steps of a seed. */
+import { createHash } from 'node:crypto'
+import { type Change, type Fault, type Step, targets } from './steps.js'
+
+/** An endless list that depends on the seed alone. A third of the years begin with the upgrade. */
+export function* drawYear(seed: number): Generator<Step, never> {
+  const dice = new Dice(seed)
+  if (dice.below(3) === 0) yield { action: { kind: 'upgrade' } }
+  const [change, fault] = [dice.deck(changes), dice.deck(faults)]
+  for (;;) {
+    const share = dice.below(100)
+    if (share < 4) yield { action: { kind: 'restore' } }
+    else if (share < 38) yield { action: change() }
+    else if (share < 58) yield { action: fault() }
+    else yield { action: share < 86 ? change() : fault(), meanwhile: { afterSeconds: dice.below(9), action: fault() } }
+  }
+}
+
+type Card<T> = (dice: Dice) => T
+
+const changes: readonly Card<Change>[] = [
+  () => ({ kind: 'deploy', version: 'good' }),
+  () => ({ kind: 'deploy', version: 'crashing' }),
+  () => ({ kind: 'deploy', version: 'never-healthy' }),
+  () => ({ kind: 'deploy', version: 'slow' }),
+  () => ({ kind: 'change-secret' }),
+  () => ({ kind: 'change-label' }),
+  () => ({ kind: 'update-db' }),
+  (dice) => ({ kind: 'rename', service: dice.pick(['app', 'web']), version: dice.pick(['good', 'crashing']) }),
+  () => ({ kind: 'rollback' }),
+  (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
+  (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
+  (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
+  () => ({ kind: 'run-job' }),
+  () => ({ kind: 'backup' }),
+]
+
+const faults: readonly Card<Fault>[] = [
+  (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: 'keep-tasks' }),
+  (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: 'stop-tasks' }),
+  (dice) => ({ kind: 'restart-engine', host: dice.pick(targets) }),
+  (dice) => ({ kind: 'reboot', host: dice.pick(targets) }),
+  (dice) => ({ kind: 'power-cut', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'cut-cable', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'fill-disk', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'reinstall', host: dice.pick(targets) }),
+  (dice) => ({ kind: 'registry-away', seconds: outage(dice) }),
+]
+
+/** Some outages end before a node counts as down, and some outlast the 45 s that a host's loss may cost. */
+function outage(dice: Dice): number {
+  return dice.pick([2, 5, 10, 15, 20, 30, 50])
+}
+
+/** The real drill imports nothing from `lib/`, so it has its own source of chance. */
+class Dice {
+  readonly #seed: number
+  #throws = 0
+
+  constructor(seed: number) {
+    this.#seed = seed
+  }
+
+  below(limit: number): number {
+    return (
+      createHash('sha256')
+        .update(`${this.#seed} ${this.#throws++}`)
+        .digest()
+        .readUInt32BE() % limit
+    )
+  }
+
+  pick<const T>(items: readonly T[]): T {
+    return items[this.below(items.length)] as T
+  }
+
+  /** No card comes twice before all have come, so that a short year still meets many kinds. */
+  deck<T>(cards: readonly Card<T>[]): () => T {
+    const left: Card<T>[] = []
+    return () => {
+      if (left.length === 0) left.push(...cards)
+      const [card] = left.splice(this.below(left.length), 1)
+      return (card as Card<T>)(this)
+    }
+  }
+}
