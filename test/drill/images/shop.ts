@@ -1,0 +1,73 @@
+/** What the shop's Dockerfile adds to the image `node`, and the ways in which a release can go wrong. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { parse } from 'yaml'
+import type { Files } from './layer.js'
+import { node } from './node.js'
+import type { Settings } from './registry.js'
+
+export type Behaviour = 'good' | 'crashing' | 'never-healthy' | 'slow'
+
+const root = fileURLToPath(new URL('../../../../', import.meta.url))
+const example = join(root, 'examples', 'shop')
+
+/** Modules that run before the server. Process 1 ignores a SIGTERM for which it has no listener. */
+const preludes: Record<Exclude<Behaviour, 'good'>, string> = {
+  crashing: `await new Promise((resolve) => setTimeout(resolve, 1000))
+console.error('this release crashes')
+process.exit(1)
+`,
+  'never-healthy': `import { createServer } from 'node:http'
+process.on('SIGTERM', () => process.exit(0))
+createServer((_request, response) => response.writeHead(500).end('{"error":"this release is never healthy"}')).listen(3000)
+await new Promise(() => {})
+`,
+  slow: `const exit = () => process.exit(0)
+process.on('SIGTERM', exit)
+await new Promise((resolve) => setTimeout(resolve, 8000))
+process.off('SIGTERM', exit)
+`,
+}
+
+/** The public images that the example names, each as `name:tag`. */
+export function publicNames(): Record<'postgres' | 'redis' | 'nginx' | 'node', string> {
+  const { db, cache, web } = parse(readFileSync(join(example, 'compose.yaml'), 'utf8')).services
+  const from = readFileSync(join(example, 'Dockerfile'), 'utf8').match(/^FROM (\S+)/m)![1]!
+  return { postgres: db.image, redis: cache.image, nginx: web.image, node: from }
+}
+
+/** The files that all releases share. The packages come from the repository's node_modules. */
+export function appFiles(): Files {
+  const sources = readdirSync(example).filter((name) => name.endsWith('.mjs') || name === 'package.json')
+  const packages = new Set(dependenciesOf(example))
+  for (const name of packages) for (const next of dependenciesOf(join(root, 'node_modules', name))) packages.add(next)
+  return Object.fromEntries([
+    ...sources.map((name) => [`/app/${name}`, { copy: join(example, name) }]),
+    ...[...packages].map((name) => [`/app/node_modules/${name}`, { copy: join(root, 'node_modules', name) }]),
+  ])
+}
+
+/** The last layer of a release, and its settings. Only the default command runs the prelude, so jobs are not affected. */
+export function releaseOf(name: string, behaviour: Behaviour): { files: Files; settings: Settings } {
+  const files = { '/app/VERSION': { text: `${name}\n` } }
+  const settings = {
+    ...node.settings,
+    Env: [...node.settings.Env, 'NODE_ENV=production'],
+    Cmd: ['node', 'server.mjs'],
+    User: 'node',
+    WorkingDir: '/app',
+    ExposedPorts: { '3000/tcp': {} },
+  }
+  if (behaviour === 'good') return { files, settings }
+  return {
+    files: { ...files, '/app/prelude.mjs': { text: preludes[behaviour] } },
+    settings: { ...settings, Cmd: ['node', '--import', './prelude.mjs', 'server.mjs'] },
+  }
+}
+
+/** Leaves out the packages in the directory's own node_modules, which are copied with it. */
+function dependenciesOf(dir: string): string[] {
+  const { dependencies = {} } = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'))
+  return Object.keys(dependencies).filter((name) => dir === example || !existsSync(join(dir, 'node_modules', name)))
+}
