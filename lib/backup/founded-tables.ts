@@ -9,6 +9,7 @@ import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.j
 import type { Op } from '../model/command.js'
 import type { Node } from '../model/node.js'
 import { restoredNodeMessage } from '../model/restored-node.js'
+import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../model/volume.js'
 import { raisedFenceBase } from '../store/fences.js'
 import { applyCommand, brokenInvariants, refusalOf, Tables } from '../store/index.js'
 import type { Row } from '../store/rows.js'
@@ -51,11 +52,13 @@ export class FoundedTables {
   /** Added to every version. */
   readonly #jump: number
   readonly #index: number
+  readonly #locatesPaths: boolean
   readonly #tables = new Tables()
   readonly #nodes: Node[] = []
   #settings = defaultClusterSettings
 
-  constructor(head: Pick<BackupHead, 'created' | 'index'>, founder: Founder) {
+  constructor(head: Pick<BackupHead, 'created' | 'index' | 'level'>, founder: Founder) {
+    this.#locatesPaths = head.level >= marksLevel
     this.#founder = founder
     this.#jump = indexJump(head, founder.nowMs)
     this.#index = head.index + this.#jump + 1
@@ -76,6 +79,8 @@ export class FoundedTables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
     const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
+    for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
+      tables.write({ kind: 'volume', key: record.name, record })
     const ops = foundingOps(this.#settings, this.#nodes, this.#founder)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)
@@ -84,6 +89,20 @@ export class FoundedTables {
     const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
     throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
   }
+}
+
+/**
+ * Below level 5 only a slot's tasks show where its directories are, and a backup has no tasks. Without a binding the slot would
+ * start on the first node that joins, with an empty directory.
+ */
+function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
+  return [...tables.services()].flatMap(({ id, specVersion }) => {
+    const spec = tables.spec(id, specVersion)
+    return [...tables.slotsOfService(id)]
+      .flatMap(({ slot }) => (spec === undefined ? [] : dataOf(spec, id, slot)))
+      .filter(({ name, binds }) => binds && isPath(name))
+      .map(({ name }) => ({ name, node: unknownNode, nodeName: unknownNode, hasData: true }))
+  })
 }
 
 /** Adds `jump` to the row's version, which preserves the order of versions. */

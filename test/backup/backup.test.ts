@@ -6,10 +6,13 @@ import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { releaseLevel } from '../../lib/base/version.js'
 import type { Node } from '../../lib/model/node.js'
+import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import { isRestoredNode } from '../../lib/model/restored-node.js'
+import { unknownNode } from '../../lib/model/volume.js'
 import { makeSealKey } from '../../lib/security/index.js'
 import { applyCommand } from '../../lib/store/apply.js'
 import { brokenInvariants, snapshotChunks, Tables, tablesFromChunks } from '../../lib/store/index.js'
+import { slotKey } from '../../lib/store/rows.js'
 import { someAccess } from '../store/access.js'
 import { command, commands } from '../store/commands.js'
 
@@ -130,6 +133,24 @@ t.test('a node with the old name replaces its placeholder record', async (t) => 
   t.match(applyCommand(now, command('join', [join]), now.version + 1).outcome, { ok: true })
   t.equal(now.nodeByName('w1')?.id, 'node00000002')
   t.equal(now.nodeCount(), 2)
+})
+
+t.test('a slot waits for its directory if the backup is too old to locate it', async (t) => {
+  const old = new Tables()
+  const mounts = [
+    { type: 'bind', source: '/srv/data', target: '/data', createSource: true },
+    { type: 'bind', source: '/srv/logs', target: '/logs', createSource: true, shared: true },
+    { type: 'volume', source: 'files', target: '/files' },
+  ] as const
+  const { spec } = resolveServiceSpec({ name: 'cache', task: { image: 'redis', mounts } })
+  applyCommand(old, command('a', [{ op: 'service.create', id: 'service00001', spec }]), 1)
+  t.same([...restored(bytesOf(old, 4)).volumes()], [], 'a slot that never had a task has no data')
+  old.write({ kind: 'slot', key: slotKey('service00001', 1), record: 1 })
+  t.same(
+    [...restored(bytesOf(old, 4)).volumes()],
+    [{ name: '/srv/data@cache.1', node: unknownNode, nodeName: unknownNode, hasData: true }],
+  )
+  t.same([...restored(bytesOf(old, 5)).volumes()], [], 'at level 5 a missing binding means that there is no data')
 })
 
 t.test('a backup captures the moment of the request, in pieces of bounded size', async (t) => {
