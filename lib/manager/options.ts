@@ -12,6 +12,7 @@ import type { Access } from '../model/access.js'
 import type { AcmeOptions } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import type { LinkPool } from '../overlay/transport/index.js'
+import type { RaftRunnerOptions } from '../raft/runner/index.js'
 import type { Storage } from '../storage/index.js'
 import type { ControlWorld } from './control/world.js'
 import type { SendToEngine } from './engines/engines.js'
@@ -46,6 +47,8 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly founding: Founding | undefined
   /** The directory of the Raft log. Undefined keeps the log in memory. */
   readonly raftDir: string | undefined
+  /** The disk that holds `raftDir`, for simulations. */
+  readonly raftFiles?: RaftRunnerOptions['files']
   /** Storage for the exclusive use of the store, which notes there how far the log was applied. */
   readonly storage: Storage
   readonly pool: LinkPool

@@ -53,6 +53,7 @@ const simulations = [
   'coordination/chaos',
   'dispatcher/leader-change',
   'dispatcher/registration-limit',
+  'drill/simulated',
   'fuzz/',
   'orchestrator/rollout/simulation',
   'overlay/gossip/attack',

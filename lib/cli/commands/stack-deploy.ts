@@ -1,4 +1,5 @@
 /** `skein stack deploy` and `skein deploy`: compare a stack with its files, and carry out the difference. */
+import type { Stack } from '../../compose/load.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'
@@ -41,7 +42,10 @@ const kinds = ['secret', 'config'] as const
 type Done = Record<keyof typeof steps, string[]>
 
 export async function deploy(session: Session, name: string | undefined, flags: DeployFlags): Promise<ExitCode> {
-  const given = await readStackFiles(session, name, flags)
+  return await deployStack(session, await readStackFiles(session, name, flags), flags)
+}
+
+export async function deployStack(session: Session, given: Stack, flags: DeployFlags): Promise<ExitCode> {
   let prepared = await prepareDeploy(session, given, flags)
   refuseChangedStack(prepared, flags.ifVersion)
   if (flags.isConfirming && !(await confirm(session, prepared, flags))) {

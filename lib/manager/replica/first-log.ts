@@ -1,5 +1,5 @@
 import type { RaftId } from '../../raft/runner/index.js'
-import { RaftDisk } from '../../raft/wal/index.js'
+import { RaftDisk, type WalFiles } from '../../raft/wal/index.js'
 import { RecordSealer, type RecordSealing } from '../../security/index.js'
 import { snapshotChunks, type Tables } from '../../store/index.js'
 import { sealEach } from './sealed-machine.js'
@@ -7,6 +7,8 @@ import { sealEach } from './sealed-machine.js'
 export interface FirstLogOptions {
   /** Must be empty or not exist yet. */
   readonly dir: string
+  /** The disk, for simulations. */
+  readonly files?: WalFiles
   readonly raftId: RaftId
   readonly sealing: RecordSealing
 }
@@ -15,10 +17,10 @@ export interface FirstLogOptions {
  * Creates the log of a single-member Raft group. The tables become its first snapshot, with their version as the index.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_DIR_IN_USE
  */
-export async function writeFirstLog(tables: Tables, { dir, raftId, sealing }: FirstLogOptions): Promise<void> {
+export async function writeFirstLog(tables: Tables, { raftId, sealing, ...place }: FirstLogOptions): Promise<void> {
   const [index, term] = [tables.version, 1]
   const confState = { voters: [raftId], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-  const { disk } = await RaftDisk.open({ dir, clusterId: sealing.cluster, nodeId: raftId })
+  const { disk } = await RaftDisk.open({ ...place, clusterId: sealing.cluster, nodeId: raftId })
   try {
     await disk.saveSnapshot({ index, term, confState }, sealEach(snapshotChunks(tables), new RecordSealer('snapshots', sealing)))
     await disk.append([{ snapshot: { kind: 'installed', index, term, confState }, hardState: { term, vote: 0, commit: index } }])

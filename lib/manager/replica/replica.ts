@@ -15,7 +15,18 @@ export interface Replica {
 
 export type ReplicaOptions = Pick<
   ManagerOptions,
-  'cluster' | 'dataKey' | 'raftId' | 'founding' | 'storage' | 'pool' | 'clock' | 'random' | 'tickMs' | 'electionTicks' | 'raftDir'
+  | 'cluster'
+  | 'dataKey'
+  | 'raftId'
+  | 'founding'
+  | 'storage'
+  | 'pool'
+  | 'clock'
+  | 'random'
+  | 'tickMs'
+  | 'electionTicks'
+  | 'raftDir'
+  | 'raftFiles'
 >
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
@@ -39,6 +50,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     id: raftId,
     clusterId: cluster,
     dir: options.raftDir,
+    ...(options.raftFiles && { files: options.raftFiles }),
     ...(founding && {
       bootstrap: {
         voters: founding.members.map((each) => each.raftId),

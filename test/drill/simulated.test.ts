@@ -1,0 +1,69 @@
+import t, { type Test } from 'tap'
+import type { Admission } from '../../lib/drivers/engine-store.js'
+import { ControlServer } from '../../lib/manager/index.js'
+import { shrink, simulate } from './simulated/index.js'
+import { formatStep, kinds, parseSteps, type Step } from './steps.js'
+
+const seeds = 200
+
+function textOf(steps: readonly Step[]): string {
+  return steps.map(formatStep).join('; ')
+}
+
+/** Lets the leader give another answer to one verb. */
+function falsify<Answer>(t: Test, verb: string, change: (answer: Answer) => Answer): void {
+  const { carryOut } = ControlServer.prototype
+  t.teardown(() => Object.assign(ControlServer.prototype, { carryOut }))
+  ControlServer.prototype.carryOut = async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
+    const answer = await carryOut.apply(this, call)
+    return call[0] === verb ? change(answer as Answer) : answer
+  } as typeof carryOut
+}
+
+async function promiseBrokenBy(steps: string): Promise<string | undefined> {
+  return (await simulate({ seed: 1, steps: parseSteps(steps) })).broken?.promise
+}
+
+t.test(`${seeds} seeds break no promise, and meet every kind of step`, { timeout: 900_000 }, async (t) => {
+  const met = new Set<string>()
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { steps, broken } = await simulate({ seed })
+    for (const { action, meanwhile } of steps) met.add(action.kind).add((meanwhile?.action ?? action).kind)
+    if (broken === undefined) continue
+    const shrunk = await simulate({ seed, steps: await shrink(seed, steps) })
+    return void t.fail(`seed ${seed} breaks ${broken.promise} with: ${textOf(shrunk.steps)}`, { story: shrunk.story.join('\n') })
+  }
+  t.same([...met].sort(), [...kinds].sort())
+})
+
+t.test('a seed tells the same story twice, and another seed tells another', async (t) => {
+  const steps = parseSteps('upgrade; deploy slow + 3s power-cut leader 20s; backup; reinstall db; restore')
+  const { story } = await simulate({ seed: 7, steps })
+  t.notSame((await simulate({ seed: 8, steps })).story, story)
+  t.same((await simulate({ seed: 7, steps })).story, story)
+})
+
+t.test('a leader that admits any data breaks the promise of data, and the year shrinks to its cause', async (t) => {
+  falsify<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
+  const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
+  t.equal(await promiseBrokenBy(year), 'data')
+  t.equal(textOf(await shrink(1, parseSteps(year))), 'reinstall db')
+})
+
+t.test('a leader that hides tasks from a drain breaks the promise of truth', async (t) => {
+  falsify<{ items: { desired: string }[] }>(t, 'tasks.list', (list) => ({
+    ...list,
+    items: list.items.filter(({ desired }) => desired !== 'shutdown'),
+  }))
+  t.equal(await promiseBrokenBy('drain db 2s'), 'truth')
+})
+
+t.test('a leader that hides its nodes and its reasons breaks the promise of candour', async (t) => {
+  for (const [verb, rosy] of Object.entries({
+    'nodes.list': { state: 'ready' },
+    'services.list': { why: '' },
+    'tasks.list': { why: '' },
+  }))
+    falsify<{ items: object[] }>(t, verb, (list) => ({ ...list, items: list.items.map((each) => ({ ...each, ...rosy })) }))
+  t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
+})

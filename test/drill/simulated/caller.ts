@@ -1,0 +1,51 @@
+/** Puts the real caller, with its retries and its choice of a manager, on pretended links. */
+import type { ControlCaller, StreamVerb, Verb } from '../../../lib/api/control.js'
+import { type ControlEnvelope, LinkCaller } from '../../../lib/api/link-caller.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { makeId } from '../../../lib/base/ids.js'
+import { pick, type Random } from '../../../lib/base/random.js'
+import type { Link as RealLink } from '../../../lib/overlay/transport/index.js'
+import { ManagerChoice } from '../../../lib/peer/client/manager-choice.js'
+import type { CallOptions, Link } from './link.js'
+import type { Peer } from './peer.js'
+import type { PeerLinks } from './peer-links.js'
+
+export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal): ControlCaller {
+  const known = new WeakMap<Link<Peer>, RealLink>()
+  const links = (): readonly RealLink[] =>
+    own.peers().map(([node, link]) => known.get(link) ?? (known.set(link, adapt(node, link)).get(link) as RealLink))
+  let used: RealLink | undefined
+  const any = async (): Promise<RealLink> => {
+    if (!used?.isUp) used = pick(random, links())
+    if (used === undefined) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no manager answers', { address: 'none' })
+    return used
+  }
+  const others = (than: RealLink) => links().flatMap((link) => (link === than ? [] : { address: link.identity.node, link }))
+  const caller = new LinkCaller({ clock: own.clock, random, stopping, choice: new ManagerChoice({ any, others, dial: any }) })
+  const ids = new Map<string, string>()
+  const seeded = (id: string): string => ids.get(id) ?? (ids.set(id, makeId(random)).get(id) as string)
+  return {
+    // The ids of services derive from request ids, so those must come from the seed.
+    call: (verb, params, head) => caller.call(verb, params, { ...head, requestId: seeded(head.requestId) }),
+    stream: (verb, params, signal) => caller.stream(verb, params, signal),
+  }
+}
+
+function adapt(node: string, link: Link<Peer>): RealLink {
+  const verbOf = (method: string): string => method.replace('control.', '')
+  const adapted = {
+    identity: { node, role: 'manager' },
+    get isUp() {
+      return link.isUp
+    },
+    call: (method: string, { params, requestId, deadlineMs }: ControlEnvelope, o: CallOptions) =>
+      link.call(({ manager }) => manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs }), o),
+    stream: (method: string, { params }: ControlEnvelope, { signal }: CallOptions) =>
+      link.stream(
+        ({ manager }, over) => manager.control.streamWhileLed(verbOf(method) as StreamVerb, params as never, over),
+        signal,
+      ),
+    close: () => undefined,
+  }
+  return adapted as unknown as RealLink
+}

@@ -1,0 +1,124 @@
+/** What the operator asks of skein, each with its test of truth. */
+import type { Service } from '../../../lib/api/types.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
+import type { Change } from '../steps.js'
+import { isRunning } from './engine.js'
+import { backupKey } from './founding.js'
+import { judgeCommand } from './judge-truth.js'
+import type { Operator } from './operator.js'
+import { type Server, tagOf } from './programs.js'
+import { type Files, otherName, stackOf, type Wanted } from './shop.js'
+
+export async function change(operator: Operator, action: Change): Promise<void> {
+  const { files, world } = operator
+  const serial = world.serial()
+  const edited = (role: Server, edit: Partial<Wanted>): Files => ({ ...files, [role]: { ...files[role], ...edit } })
+  switch (action.kind) {
+    case 'deploy':
+      return await operator.deploy(edited('app', { version: `v${serial}-${action.version}` }))
+    case 'change-secret':
+      return await operator.deploy(edited('app', { secret: `key${serial}` }))
+    case 'change-label':
+      return await operator.deploy(edited('app', { label: `note${serial}` }))
+    case 'update-db':
+      return await operator.deploy(edited('db', { version: `v${serial}` }))
+    case 'rename': {
+      const { service, version } = action
+      return await operator.deploy(edited(service, { name: otherName(files[service].name), version: `v${serial}-${version}` }))
+    }
+    case 'pause':
+      return await pauseRollout(operator, edited('app', { version: `v${serial}-good` }), action.seconds)
+    case 'scale':
+      return await scale(operator, action.replicas)
+    case 'rollback':
+      return await rollBack(operator)
+    case 'drain':
+      return await world.judge.service.outage(() => drain(operator, action))
+    case 'run-job':
+      return await runJob(operator)
+    case 'backup':
+      return await backUp(operator)
+  }
+}
+
+function command({ world, weather, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
+  return judgeCommand(world, weather, () => terminal.run(line), wanted)
+}
+
+function wantedBy({ name, spec, desired }: Service): Wanted {
+  return { name: name.replace('shop_', ''), version: tagOf(spec.task.image), replicas: desired }
+}
+
+async function pauseRollout(operator: Operator, files: Files, seconds: number): Promise<void> {
+  const { world, weather, terminal } = operator
+  const name = `shop_${files.app.name}`
+  operator.wanted = undefined
+  if (!(await judgeCommand(world, weather, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
+  await operator.sleep(world.time.between(0, 6_000))
+  const { isDone: isPaused } = await terminal.run(`rollout pause ${name}`)
+  await operator.sleep(seconds * 1_000)
+  const service = await terminal.cluster.services.get(name).catch(() => undefined)
+  if (isPaused && service?.rollout?.rollback !== undefined) {
+    // The version had failed already. The pause has said so, and to resume now asks for the rest of the rollback.
+    await command(operator, `rollout resume ${name}`, wantedBy(service))
+    return
+  }
+  if (!(await command(operator, isPaused ? `rollout resume ${name}` : `rollout status --wait ${name}`, files.app))) return
+  operator.files = files
+  operator.wanted = files
+}
+
+async function scale(operator: Operator, replicas: number): Promise<void> {
+  const { wanted = operator.files, files } = operator
+  const app = { ...wanted.app, replicas }
+  operator.files = { ...files, app: { ...files.app, replicas } }
+  operator.wanted = (await command(operator, `service scale shop_${app.name}=${replicas}`, app)) ? { ...wanted, app } : undefined
+}
+
+/** Only skein knows which version is the earlier one. The engines show whether that version runs. */
+async function rollBack(operator: Operator): Promise<void> {
+  const { world, weather, terminal, wanted = operator.files } = operator
+  const { name } = wanted.app
+  const asked: Wanted[] = []
+  const run = async () => {
+    const outcome = await terminal.run(`service rollback shop_${name}`)
+    // A service without an earlier version that worked stays as it is.
+    if (isSkeinError(outcome.error, 'ERR_SKEIN_PRECONDITION')) return { isDone: true }
+    const service = outcome.isDone ? await terminal.cluster.services.get(`shop_${name}`).catch(() => undefined) : undefined
+    if (service !== undefined) asked.push(wantedBy(service))
+    return outcome
+  }
+  await judgeCommand(world, weather, run, asked)
+  operator.wanted = asked[0] && { ...wanted, app: asked[0] }
+}
+
+async function drain(operator: Operator, { host: target, seconds }: Extract<Change, { kind: 'drain' }>): Promise<void> {
+  const { world, terminal } = operator
+  const host = operator.hostOf(target)
+  const isDone = await command(operator, `node drain ${host.name}`)
+  if (isDone && [...host.engine.containers].some(isRunning))
+    world.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
+  await operator.sleep(seconds * 1_000)
+  await operator.until(async () =>
+    (await terminal.run(`node activate ${host.name}`)).isDone ? undefined : 'no node is activated',
+  )
+}
+
+async function runJob(operator: Operator): Promise<void> {
+  const { judge } = operator.world
+  const { length } = judge.completed
+  if ((await command(operator, 'job run shop_report')) && !judge.completed.slice(length).some(({ role }) => role === 'report'))
+    judge.breaks('truth', 'the run was reported successful, but no container did the work')
+}
+
+export async function backUp(operator: Operator): Promise<void> {
+  const { world, terminal, files, wanted } = operator
+  const pieces: Uint8Array[] = []
+  try {
+    for await (const piece of terminal.caller.stream('backup', backupKey, undefined)) pieces.push(piece)
+    operator.backup = { bytes: Buffer.concat(pieces), files, wanted }
+  } catch (error) {
+    if (operator.weather === 'calm' || !(error instanceof SkeinError))
+      world.judge.breaks('truth', `no backup: ${messageOf(error)}`)
+  }
+}

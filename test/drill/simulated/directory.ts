@@ -1,0 +1,61 @@
+/** A peer's directory in memory. It outlives the peer's process, and a killed process writes nothing more. */
+import type { Clock } from '../../../lib/base/clock.js'
+import { pause } from '../../../lib/base/pause.js'
+import type { Founding, ManagerOptions } from '../../../lib/manager/index.js'
+import { MemoryFiles, type WalFile, type WalFiles } from '../../../lib/raft/wal/index.js'
+import { diskFull } from '../../../lib/storage/disk-full.js'
+import { MemoryStorage, type Storage } from '../../../lib/storage/index.js'
+
+export const raftDir = '/raft'
+
+export type Identity = Pick<ManagerOptions, 'node' | 'cluster' | 'raftId' | 'dataKey' | 'managers'> & {
+  readonly founding?: Founding
+}
+
+export class Directory {
+  readonly identity: Identity
+  readonly files = new MemoryFiles()
+  readonly #storage = new MemoryStorage()
+
+  constructor(identity: Identity) {
+    this.identity = identity
+  }
+
+  /** The directory as one process sees it. A write takes effect after `writeMs` on that process's clock. */
+  open(clock: Clock, writeMs: number, isFull: () => boolean): { readonly files: WalFiles; readonly storage: Storage } {
+    const [files, storage] = [this.files, this.#storage]
+    const write = async (act: () => Promise<void>): Promise<void> => {
+      await pause(clock, writeMs)
+      if (isFull()) throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' })
+      await act()
+    }
+    const slow = (file: WalFile): WalFile => ({
+      write: (bytes, position) => write(() => file.write(bytes, position)),
+      read: (position, sizeBytes) => file.read(position, sizeBytes),
+      size: () => file.size(),
+      truncate: (sizeBytes) => file.truncate(sizeBytes),
+      sync: () => file.sync(),
+      close: () => file.close(),
+    })
+    const close = async (): Promise<void> => undefined
+    return {
+      files: {
+        makeDir: () => files.makeDir(),
+        list: (dir) => files.list(dir),
+        create: (path) => files.create(path).then(slow),
+        open: (path) => files.open(path).then(slow),
+        rename: (from, to) => files.rename(from, to),
+        remove: (path) => files.remove(path),
+        syncDir: () => files.syncDir(),
+      },
+      storage: {
+        get: (key) => storage.get(key),
+        range: (range) => storage.range(range),
+        batch: (writes, o) =>
+          write(() => storage.batch(writes, o)).catch((error: unknown) => Promise.reject(diskFull('db', error) ?? error)),
+        close,
+        [Symbol.asyncDispose]: close,
+      },
+    }
+  }
+}

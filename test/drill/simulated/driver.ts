@@ -1,0 +1,137 @@
+/** Drives a pretended engine for one start of a peer. It follows the steps of `lib/drivers/docker`. */
+import { pauseOrThrow } from '../../../lib/agent/waits.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { pause } from '../../../lib/base/pause.js'
+import type { Assigned, DriverDescription, DriverHost, RuntimeDriver, Unit } from '../../../lib/drivers/driver.js'
+import type { EngineStore, EngineStoreHost } from '../../../lib/drivers/engine-store.js'
+import type { DriverStatus } from '../../../lib/model/node.js'
+import { engineLostMessage } from '../../../lib/model/task.js'
+import { type Container, isRunning } from './engine.js'
+import { engineStoreOf } from './engine-store.js'
+import type { Host } from './host.js'
+import { programOf } from './programs.js'
+import { unitOf } from './unit.js'
+import type { World } from './world.js'
+
+export class PretendedDriver implements RuntimeDriver {
+  readonly name = 'docker'
+  readonly store: EngineStore
+  readonly #world: World
+  readonly #host: Host
+  readonly #clock: Clock
+  readonly #leader: EngineStoreHost
+  readonly #isOld: boolean
+  /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
+  readonly #tasks = new Set<string>()
+
+  constructor(world: World, host: Host, clock: Clock, leader: EngineStoreHost) {
+    this.#world = world
+    this.#host = host
+    this.#clock = clock
+    this.#leader = leader
+    this.#isOld = host.release === 'previous'
+    this.store = engineStoreOf(world, host.engine, leader)
+  }
+
+  attach({ statusChanged }: DriverHost): void {
+    let known = this.status().trouble
+    this.#host.engine.observe(() =>
+      this.#clock.after(this.#world.time.between(10, 1_000), () => {
+        this.#sweep()
+        if (known !== this.status().trouble) statusChanged()
+        known = this.status().trouble
+      }),
+    )
+  }
+
+  status(): DriverStatus {
+    if (!this.#host.engine.isUp) return { trouble: 'the Docker engine does not answer' }
+    return this.#host.isFull ? { trouble: 'the disk of the Docker engine is full' } : { runtime: 'pretended' }
+  }
+
+  async describe(): Promise<DriverDescription> {
+    return { cpus: 2, memoryBytes: 2 ** 32 }
+  }
+
+  async prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
+    const { engine } = this.#host
+    const [mount] = (task.spec.mounts ?? []).filter(({ type }) => type !== 'tmpfs')
+    const source = mount?.type === 'tmpfs' ? undefined : mount?.source
+    this.#refuseInTrouble()
+    await this.#pull(task.spec.image ?? '', signal)
+    const existing = source === undefined || this.#isOld ? [] : await this.#admitted(task, signal)
+    await pauseOrThrow(this.#clock, this.#world.time.between(20, 300), signal)
+    this.#refuseInTrouble()
+    if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
+    // An earlier start of this peer may have prepared the same task.
+    for (const each of this.#own()) if (each.task === task.id) engine.containers.delete(each)
+    const facts = { task: task.id, node: this.#leader.node, service: task.service, program: programOf(task), source }
+    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster))
+  }
+
+  async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
+    const found = this.#host.engine.isUp ? this.#own() : []
+    const started = found.filter(({ task, state }) => state !== 'created' && tasks.some(({ id }) => id === task))
+    const units = new Map(started.map((container) => [container.task, this.#unit(container)]))
+    this.#sweep()
+    return units
+  }
+
+  #refuseInTrouble(): void {
+    const { trouble } = this.status()
+    if (trouble !== undefined) throw new Error(this.#host.engine.isUp ? trouble : `${engineLostMessage}: ${trouble}`)
+  }
+
+  async #pull(image: string, signal: AbortSignal): Promise<void> {
+    const { engine } = this.#host
+    if (engine.images.has(image)) return
+    await pauseOrThrow(this.#clock, this.#world.time.between(100, 1_500), signal)
+    if (!this.#world.reachesRegistry(engine.host)) throw new Error(`image ${image}: the registry cannot be reached`)
+    engine.images.add(image)
+  }
+
+  /** Resolves with the paths that the engine must not create. */
+  async #admitted({ id }: Assigned, signal: AbortSignal): Promise<readonly string[]> {
+    for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
+      try {
+        const admission = await this.#leader.admit(id, [], signal)
+        if (admission.type === 'go') return admission.existing
+      } catch (error) {
+        if (!(error instanceof SkeinError)) this.#world.judge.escaped(error)
+        if (!this.#host.engine.isUp) this.#refuseInTrouble()
+      }
+      await pauseOrThrow(this.#clock, pauseMs, signal)
+    }
+  }
+
+  #unit(container: Container): Unit {
+    const { engine } = this.#host
+    this.#tasks.add(container.task)
+    const isInTheWay = (other: Container): boolean =>
+      other.service === container.service && isRunning(other) && !this.#tasks.has(other.task)
+    return unitOf(engine, container, this.#clock, {
+      awaitPredecessors: async (signal) => {
+        while (container.source !== undefined && this.#own().some(isInTheWay)) await pauseOrThrow(this.#clock, 250, signal)
+      },
+      release: () => {
+        this.#tasks.delete(container.task)
+        this.#sweep()
+      },
+    })
+  }
+
+  #own(): readonly Container[] {
+    return [...this.#host.engine.containers].filter(({ node }) => node === this.#leader.node)
+  }
+
+  #sweep(): void {
+    const { engine } = this.#host
+    for (const container of engine.isUp ? this.#own() : []) {
+      if (this.#tasks.has(container.task)) continue
+      if (!isRunning(container)) engine.containers.delete(container)
+      else void container.exit.promise.then(() => pause(this.#clock, 1)).then(() => this.#sweep())
+      engine.stop(container)
+    }
+  }
+}

@@ -1,0 +1,56 @@
+/** What a pretended engine answers the leader about its images and data. */
+import { createHash } from 'node:crypto'
+import type { DataFinding, EngineStore, EngineStoreHost } from '../../../lib/drivers/engine-store.js'
+import { isPath } from '../../../lib/model/volume.js'
+import { type Engine, isRunning } from './engine.js'
+import type { World } from './world.js'
+
+export function engineStoreOf(world: World, engine: Engine, { cluster, node }: EngineStoreHost): EngineStore {
+  const unused = (): never => {
+    throw new Error('the shop needs no such call')
+  }
+  const inspect = (source: string): DataFinding => {
+    const data = engine.data.get(source)
+    const foreign = [...engine.containers].filter((each) => each.node !== node && each.source === source && isRunning(each))
+    const writers = foreign.map(({ task }) => task)
+    if (data === undefined) return { state: 'missing', mark: '', isEmpty: true, isOurs: false, writers }
+    const isOurs = !isPath(source) && data.cluster === cluster
+    return { state: 'present', mark: `id:${data.id}`, isEmpty: isPath(source) && data.isEmpty, isOurs, writers }
+  }
+  const calls: EngineStore['calls'] = {
+    findImage: async ({ image }) =>
+      engine.images.has(`${image}@${digestOf(image)}`) ? { id: digestOf(`id of ${image}`), digest: digestOf(image) } : {},
+    askRegistry: async ({ image }) =>
+      world.reachesRegistry(engine.host)
+        ? { type: 'found', digest: digestOf(image) }
+        : { type: 'unreachable', why: 'connection refused' },
+    inspectData: async ({ sources }) => sources.map(inspect),
+    listVolumes: async () =>
+      [...engine.data]
+        .filter(([name]) => !isPath(name))
+        .map(([name, data]) => ({
+          name,
+          driver: 'local',
+          mountpoint: name,
+          labels: {},
+          isOnNodeDisk: true,
+          isOurs: data.cluster === cluster,
+          identity: String(data.id),
+        })),
+    listSlotVolumes: async () => [],
+    pruneImages: async () => ({ isDone: true }),
+    checkHost: async () => [],
+    isInsecure: async () => false,
+    removeVolume: unused,
+    checkLogin: unused,
+    startBuild: unused,
+    feedBuild: unused,
+    readBuild: unused,
+    endBuild: unused,
+  }
+  return { calls, connect: () => undefined }
+}
+
+function digestOf(text: string): string {
+  return `sha256:${createHash('sha256').update(text).digest('hex')}`
+}

@@ -1,0 +1,115 @@
+/** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
+import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { behaviourOf, type Program } from './programs.js'
+import type { World } from './world.js'
+
+/** A volume or a directory. A namesake that is made later is another object. */
+export interface Data {
+  readonly id: number
+  /** The cluster whose task created the volume. Release 0.4.0 notes none. */
+  readonly cluster: string | undefined
+  isEmpty: boolean
+}
+
+export interface Container {
+  readonly task: string
+  readonly node: string
+  readonly service: string
+  readonly program: Program
+  /** The volume's name, or the path. */
+  readonly source: string | undefined
+  state: 'created' | 'starting' | 'healthy' | 'stopping' | 'exited'
+  endedWithEngine: boolean
+  readonly exit: Deferred<number>
+}
+
+export function isRunning({ state }: Container): boolean {
+  return state !== 'created' && state !== 'exited'
+}
+
+export class Engine {
+  readonly host: string
+  readonly containers = new Set<Container>()
+  readonly images = new Set<string>()
+  readonly data = new Map<string, Data>()
+  readonly #world: World
+  readonly #observers = new Set<() => void>()
+  isUp = true
+
+  constructor(world: World, host: string) {
+    this.#world = world
+    this.host = host
+  }
+
+  observe(changed: () => void): () => void {
+    this.#observers.add(changed)
+    return () => void this.#observers.delete(changed)
+  }
+
+  create(facts: Pick<Container, 'task' | 'node' | 'service' | 'program' | 'source'>, cluster: string | undefined): Container {
+    const { source } = facts
+    if (source !== undefined && !this.data.has(source)) {
+      this.data.set(source, { id: this.#world.serial(), cluster, isEmpty: true })
+      this.#world.tell(`${this.host}: ${source} is created`)
+    }
+    const container: Container = { ...facts, state: 'created', endedWithEngine: false, exit: deferred<number>() }
+    this.containers.add(container)
+    return container
+  }
+
+  start(container: Container): void {
+    const { time, judge } = this.#world
+    const data = this.data.get(container.source ?? '')
+    if (data !== undefined) judge.data.mounted(this, container, data)
+    if (data !== undefined) data.isEmpty = false
+    this.#enter(container, 'starting', 'starts')
+    const { afterMs, outcome } = behaviourOf(container.program, time)
+    time.clock.after(afterMs, () => {
+      if (container.state !== 'starting' || outcome === 'hangs') return
+      if (outcome === 'serves') return this.#enter(container, 'healthy', 'is healthy')
+      const hasWorked = outcome === 'completes' && this.#world.reaches(this.host, 'db')
+      if (hasWorked) judge.completed.push(container.program)
+      this.#exit(container, hasWorked ? 0 : 1)
+    })
+  }
+
+  stop(container: Container): void {
+    if (container.state === 'stopping' || !isRunning(container)) return
+    const code = container.state === 'healthy' ? 0 : 143
+    this.#enter(container, 'stopping', undefined)
+    this.#world.time.clock.after(this.#world.time.between(20, 800), () => this.#exit(container, code))
+  }
+
+  /** Ends every container at once. */
+  halt(): void {
+    this.isUp = false
+    for (const container of [...this.containers].filter(isRunning)) {
+      container.endedWithEngine = true
+      this.#exit(container, 255)
+    }
+    this.changed()
+  }
+
+  resume(): void {
+    this.isUp = true
+    this.changed()
+  }
+
+  changed(): void {
+    for (const changed of [...this.#observers]) changed()
+  }
+
+  #exit(container: Container, code: number): void {
+    if (container.state === 'exited') return
+    this.#enter(container, 'exited', `exits with ${code}`)
+    container.exit.resolve(code)
+  }
+
+  #enter(container: Container, state: Container['state'], words: string | undefined): void {
+    container.state = state
+    if (state === 'healthy') this.#world.healed.push(container)
+    const { name, version } = container.program
+    if (words !== undefined) this.#world.tell(`${this.host}: ${name} (${version}) ${words}`)
+    this.#world.judge.look()
+  }
+}

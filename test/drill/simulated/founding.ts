@@ -1,0 +1,65 @@
+/** Makes the directories of peers: by founding, by joining, or from a backup. */
+import { BackupReader, FoundedTables, headBytes, readHead } from '../../../lib/backup/index.js'
+import { makeId } from '../../../lib/base/ids.js'
+import { seededRandom, shuffle } from '../../../lib/base/random.js'
+import { writeFirstLog } from '../../../lib/manager/index.js'
+import { type PlannedFounder, planFounder } from '../../../lib/peer/offline/founder-dir.js'
+import { issueFrom, lifetimes, parseJoinString } from '../../../lib/security/index.js'
+import { bindingBytes, provePossession } from '../../../lib/security/possession.js'
+import { Directory, raftDir } from './directory.js'
+import type { Host } from './host.js'
+import type { Peer } from './peer.js'
+import { epochMs } from './time.js'
+import type { World } from './world.js'
+
+/** Stands for the key of a passphrase, which takes longer to derive than a year to play. */
+export const backupKey = { salt: new Uint8Array(16), key: new Uint8Array(32).fill(7) }
+
+const planned: PlannedFounder[] = []
+
+/** The keys of `count` clusters. They are made outside virtual time and shared by all seeds. */
+export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
+  while (planned.length < count)
+    planned.push(await planFounder({ dir: '', name: '', nowMs: epochMs, random: seededRandom(planned.length) }))
+  return planned.slice(0, count)
+}
+
+/** Three managers found the cluster together. Its level then rises to that of their release. */
+export function found({ hosts, time }: World, { cluster, dataKey, access, keys }: PlannedFounder): void {
+  const members = shuffle(time.random, hosts).map(({ name, address }, at) => {
+    const id = makeId(time.random)
+    const subject = { cluster, role: 'manager', id } as const
+    const certificate = issueFrom(access, { cluster, dataKey, nowMs: epochMs }, subject, keys.keys.publicKey, lifetimes.nodeMs)
+    return { id, raftId: at + 1, certificate, name, address, availability: 'active', labels: {} } as const
+  })
+  const managers = members.map(({ id, address }) => ({ node: id, address }))
+  for (const { id: node, raftId, name } of members) {
+    const host = hosts.find((each) => each.name === name) as Host
+    host.directory = new Directory({ node, cluster, raftId, dataKey, managers, founding: { access, members } })
+  }
+}
+
+/** Asks the leader once. @throws as `JoinServer.join` */
+export async function join({ time }: World, { name, address }: Host, { manager }: Peer): Promise<Directory> {
+  const { keys } = (planned[0] as PlannedFounder).keys
+  const [id, binding, { publicKey }] = [makeId(time.random), new Uint8Array(bindingBytes), keys]
+  const { secret } = parseJoinString(manager.invite('manager')).token
+  const proof = provePossession(keys, { purpose: 'join', id, publicKey, binding })
+  const request = { id, role: 'manager', secret, name, address, availability: 'active', labels: {}, publicKey, proof } as const
+  const { trust, raftId = 0, dataKey = new Uint8Array(), managers } = await manager.joining().join(request, binding)
+  return new Directory({ node: id, cluster: trust.cluster, raftId, dataKey, managers })
+}
+
+/** What `restoreBackup` does, without its files. */
+export async function restore({ time }: World, { name }: Host, backup: Uint8Array, keys: PlannedFounder): Promise<Directory> {
+  const { cluster, dataKey, node } = keys
+  const line = backup.subarray(0, headBytes)
+  const founder = { ...keys, node: { ...node, name }, nowMs: time.clock.wallMs(), random: time.random }
+  const [tables, reader] = [new FoundedTables(readHead(line, 'backup'), founder), new BackupReader(backupKey.key, line, 'backup')]
+  for (const row of reader.push(backup.subarray(headBytes))) tables.take(row)
+  reader.finish()
+  const { id, raftId } = node
+  const directory = new Directory({ node: id, cluster, raftId, dataKey, managers: [] })
+  await writeFirstLog(tables.finish('backup'), { dir: raftDir, files: directory.files, raftId, sealing: { cluster, dataKey } })
+  return directory
+}

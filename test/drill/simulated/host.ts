@@ -1,0 +1,114 @@
+/** A pretended machine: its engine, its disk, and the service manager that keeps its peer running. */
+import { isSkeinError, messageOf } from '../../../lib/base/errors.js'
+import type { HostName } from '../steps.js'
+import type { Directory } from './directory.js'
+import { Engine } from './engine.js'
+import { Peer } from './peer.js'
+import type { World } from './world.js'
+
+export type Tasks = 'keep-tasks' | 'stop-tasks'
+
+const restartMs = 2_000
+
+export class Host {
+  readonly name: HostName
+  readonly address: string
+  readonly writeMs: number
+  readonly #world: World
+  /** Whether the peer runs with `--keep-tasks`, which decides what a failing peer does. */
+  readonly usualStop: Tasks
+  engine: Engine
+  directory: Directory | undefined
+  peer: Peer | undefined
+  release: 'previous' | 'present' = 'present'
+  /** Faults overlap, so each obstacle is counted. */
+  readonly #obstacles = { peer: 0, engine: 0, disk: 0 }
+  #stopped: Promise<void> | undefined
+  #killed = (): void => undefined
+
+  constructor(world: World, name: HostName) {
+    this.#world = world
+    this.name = name
+    this.address = `${name}:7946`
+    this.writeMs = world.time.between(1, 8)
+    this.usualStop = world.time.random() < 0.5 ? 'keep-tasks' : 'stop-tasks'
+    this.engine = new Engine(world, name)
+  }
+
+  get isFull(): boolean {
+    return this.#obstacles.disk > 0
+  }
+
+  /** Starts the peer unless something prevents that. */
+  startPeer(): void {
+    if (this.peer !== undefined || this.directory === undefined || this.#obstacles.peer > 0) return
+    // A start writes the peer's identity file.
+    if (this.isFull) return void this.#world.time.clock.after(restartMs, () => this.startPeer())
+    const peer = new Peer(this.#world, this, this.directory)
+    this.peer = peer
+    this.#world.tell(`${this.name}: the peer starts`)
+    peer.start()
+    void peer.failed.promise.then(async (error) => {
+      if (this.peer !== peer) return
+      this.#world.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
+      if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#world.judge.escaped(error)
+      this.#world.time.clock.after(restartMs, await this.stopPeer(this.usualStop))
+    })
+  }
+
+  /** Resolves, once the process has ended, with the function that lets the peer start again. */
+  async stopPeer(tasks: Tasks): Promise<() => void> {
+    const { peer } = this
+    const allow = this.#hold('peer', () => this.startPeer())
+    if (peer === undefined) return allow
+    this.#stopped ??= new Promise<void>((resolve) => {
+      this.#killed = resolve
+      peer.stop(tasks).then(resolve, (error: unknown) => this.#world.judge.escaped(error))
+    }).then(() => {
+      if (this.peer === peer) this.peer = undefined
+      this.#stopped = undefined
+      this.#world.tell(`${this.name}: the peer has stopped`)
+    })
+    await this.#stopped
+    return allow
+  }
+
+  /** Each of these returns its repair. */
+  stopEngine(): () => void {
+    this.engine.halt()
+    return this.#hold('engine', () => this.engine.resume())
+  }
+
+  fillDisk(): () => void {
+    const repair = this.#hold('disk', () => this.engine.changed())
+    this.engine.changed()
+    return repair
+  }
+
+  cutPower(): () => void {
+    const repairs = [this.#world.cutCable(this.name), this.stopEngine()]
+    const allowPeer = this.#hold('peer', () => this.startPeer())
+    this.peer?.end('reset')
+    this.peer = undefined
+    this.#killed()
+    return () => {
+      for (const repair of repairs) repair()
+      this.#world.time.clock.after(this.#world.time.between(300, 1_500), allowPeer)
+    }
+  }
+
+  /** Only while the power is cut. */
+  destroyDisk(): void {
+    this.#world.judge.data.destroyed(this.engine)
+    this.directory = undefined
+    this.engine = new Engine(this.#world, this.name)
+    this.engine.halt()
+  }
+
+  #hold(part: 'peer' | 'engine' | 'disk', freed: () => void): () => void {
+    this.#obstacles[part]++
+    return () => {
+      if (--this.#obstacles[part] === 0) freed()
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/** The drill in a simulated cluster: plays a year of steps in virtual time, and shrinks a year that breaks a promise. */
+import { limited } from '../../../lib/base/limited.js'
+import type { Step } from '../steps.js'
+import { drawYear } from '../year.js'
+import { backUp } from './changes.js'
+import { clusterKeys, found } from './founding.js'
+import type { Broken } from './judge.js'
+import { watchCandour } from './judge-candour.js'
+import { clusterUnrest, judgeEnd } from './judge-rest.js'
+import { Operator } from './operator.js'
+import { firstFiles, loadShop } from './shop.js'
+import { withCollectableSignals } from './signals.js'
+import { simplerYears } from './simpler-years.js'
+import { World } from './world.js'
+
+export interface Played {
+  readonly steps: readonly Step[]
+  /** The steps, the commands and what the engines did, each with its virtual time in seconds. */
+  readonly story: readonly string[]
+  readonly broken: Broken | undefined
+}
+
+const stepsPerYear = 8
+/** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
+const inTurn = limited(1)
+
+/** The same seed and steps give the same story. Without `steps`, the seed draws them. */
+export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
+  return inTurn(() => withCollectableSignals(() => playInWorld(new World(seed), steps)))
+}
+
+/** The shortest list, with the simplest actions, that breaks the same promise with this seed. */
+export async function shrink(seed: number, steps: readonly Step[]): Promise<readonly Step[]> {
+  const { broken } = await simulate({ seed, steps })
+  if (broken === undefined) return steps
+  for (const simpler of simplerYears(steps))
+    if ((await simulate({ seed, steps: simpler })).broken?.promise === broken.promise) return await shrink(seed, simpler)
+  return steps
+}
+
+function yearOf(seed: number): readonly Step[] {
+  const year = drawYear(seed)
+  return Array.from({ length: stepsPerYear }, () => year.next().value)
+}
+
+async function playInWorld(world: World, steps: readonly Step[]): Promise<Played> {
+  const { time, judge } = world
+  await loadShop()
+  const [keys, ...spareKeys] = await clusterKeys(steps.length + 1)
+  const escaped = (error: unknown): void => judge.escaped(error)
+  process.on('unhandledRejection', escaped)
+  try {
+    if (keys !== undefined) found(world, keys)
+    const operator = new Operator(world, spareKeys)
+    const played = Promise.race([playYear(operator, steps), operator.attend(), watchCandour(world, operator.terminal.cluster)])
+    const ended = Promise.race([judge.broken.promise, played.then(() => undefined)])
+    const broken = await time.run(ended).catch((error: unknown) => {
+      escaped(error)
+      return judge.broken.promise
+    })
+    return { steps, story: world.story, broken }
+  } finally {
+    process.off('unhandledRejection', escaped)
+  }
+}
+
+async function playYear(operator: Operator, steps: readonly Step[]): Promise<void> {
+  const { world } = operator
+  for (const host of world.hosts) {
+    if (steps[0]?.action.kind === 'upgrade') host.release = 'previous'
+    host.startPeer()
+  }
+  await operator.until(() => clusterUnrest(world))
+  await operator.deploy(firstFiles)
+  await backUp(operator)
+  world.time.clock.every(1_000, () => world.judge.look())
+  for (const step of steps) await operator.play(step)
+  await judgeEnd(world, operator)
+}

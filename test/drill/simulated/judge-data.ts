@@ -1,0 +1,42 @@
+/** Data: the database and the cache run only on their own data, unless the operator asks otherwise, and never twice. */
+import { type Container, type Data, type Engine, isRunning } from './engine.js'
+import type { Program } from './programs.js'
+import type { World } from './world.js'
+
+interface Home {
+  readonly host: string
+  readonly data: Data
+  isDestroyed: boolean
+}
+
+export class DataJudge {
+  readonly #world: World
+  readonly #homes = new Map<Program['role'], Home>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  homeOf(role: Program['role']): Home | undefined {
+    return this.#homes.get(role)
+  }
+
+  /** Called just before the container starts. */
+  mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
+    const { judge } = this.#world
+    const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
+    this.#homes.set(role, home)
+    if (home.data !== data) judge.breaks('data', `${role} starts on ${host} without its data, which was on ${home.host}`)
+    if (this.#world.containers().some((other) => other.program.role === role && isRunning(other)))
+      judge.breaks('data', `${role} starts on ${host} while another container of it runs`)
+  }
+
+  destroyed({ host }: Engine): void {
+    for (const home of this.#homes.values()) home.isDestroyed ||= home.host === host
+  }
+
+  /** The operator accepts a fresh start. */
+  givenUp(role: Program['role']): void {
+    this.#homes.delete(role)
+  }
+}

@@ -1,0 +1,52 @@
+/** Keeps the first broken promise. The files that begin with `judge-` hold the promises, and look at the engines. */
+import { deferred } from '../../../lib/base/deferred.js'
+import type { Logger } from '../../../lib/base/logger.js'
+import { DataJudge } from './judge-data.js'
+import { ServiceJudge } from './judge-service.js'
+import type { Program } from './programs.js'
+import type { World } from './world.js'
+
+export interface Broken {
+  readonly promise: 'data' | 'truth' | 'service' | 'candour' | 'rest'
+  readonly text: string
+}
+
+export class Judge {
+  readonly data: DataJudge
+  readonly service: ServiceJudge
+  /** The programs of jobs that did their work. */
+  readonly completed: Program[] = []
+  readonly broken = deferred<Broken>()
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+    this.data = new DataJudge(world)
+    this.service = new ServiceJudge(world)
+  }
+
+  breaks(promise: Broken['promise'], text: string): void {
+    this.#world.tell(`BROKEN ${promise}: ${text}`)
+    this.broken.resolve({ promise, text })
+  }
+
+  escaped(error: unknown): void {
+    this.breaks('rest', `an error escaped: ${error instanceof Error ? error.stack : String(error)}`)
+  }
+
+  /** Called whenever a container or a cable changes. */
+  look(): void {
+    this.service.look()
+  }
+
+  /** A peer logs an error only for what it does not expect. */
+  loggerOf(host: string): Logger {
+    const words = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
+    return {
+      debug: () => undefined,
+      info: () => undefined,
+      warn: (facts, message) => this.#world.tell(words(facts, message)),
+      error: (facts, message) => this.breaks('rest', words(facts, message)),
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/** One end of a pretended connection. It keeps messages in order, and holds them back while a cable is cut, as TCP does. */
+import { whenAborted } from '../../../lib/base/abort.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { noAnswer } from '../../../lib/overlay/transport/lateness.js'
+import type { Evidence } from '../../../lib/overlay/transport/transport.js'
+
+export interface LinkWorld<Far> {
+  /** The process at the other end, and its node. */
+  readonly far: Far
+  readonly node: string
+  /** The clock of this end's process. */
+  readonly clock: Clock
+  /** Carries a message to the other end. */
+  carry(arrive: () => void): void
+  ended(evidence: Evidence): void
+}
+
+export interface CallOptions {
+  readonly deadlineMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export class Link<Far> {
+  readonly #world: LinkWorld<Far>
+  readonly #closing = new AbortController()
+  readonly #asked = new Set<Pick<Deferred<never>, 'reject'>>()
+  readonly #streams = new Set<AbortController>()
+  #other: Link<Far> = this
+  isUp = true
+
+  static pair<Far>(near: LinkWorld<Far>, far: LinkWorld<Far>): readonly [Link<Far>, Link<Far>] {
+    const [one, other] = [new Link(near), new Link(far)]
+    one.#other = other
+    other.#other = one
+    return [one, other]
+  }
+
+  private constructor(world: LinkWorld<Far>) {
+    this.#world = world
+  }
+
+  get closed(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  send(arrive: (far: Far) => void): void {
+    if (this.isUp) this.#world.carry(() => this.#other.isUp && arrive(this.#world.far))
+  }
+
+  /** Runs `serve` at the other end. */
+  async call<T>(serve: (far: Far) => Promise<T>, { deadlineMs, signal }: CallOptions = {}): Promise<T> {
+    if (!this.isUp) throw this.#lost()
+    const answer = deferred<T>()
+    const aborted = (): void => answer.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
+    const unlisten = signal && whenAborted(signal, aborted)
+    const cancel = deadlineMs && this.#world.clock.after(deadlineMs, () => answer.reject(noAnswer('call', deadlineMs)))
+    this.#asked.add(answer)
+    this.send(async (far) => {
+      try {
+        const value = await serve(far)
+        this.#other.send(() => answer.resolve(value))
+      } catch (error) {
+        this.#other.send(() => answer.reject(error))
+      }
+    })
+    try {
+      return await answer.promise
+    } finally {
+      this.#asked.delete(answer)
+      unlisten?.()
+      if (cancel) cancel()
+    }
+  }
+
+  /** Reads a stream of the other end. Ends quietly when `signal` aborts. */
+  async *stream<T>(serve: (far: Far, signal: AbortSignal) => AsyncIterable<T>, signal?: AbortSignal): AsyncGenerator<T> {
+    if (!this.isUp) throw this.#lost()
+    const [served, items] = [new AbortController(), [] as T[]]
+    let arrival = deferred()
+    let end: { readonly error?: unknown } | undefined
+    const finish = (given: NonNullable<typeof end>): void => {
+      end ??= given
+      arrival.resolve()
+    }
+    const reader = { reject: (error: unknown) => finish({ error }) }
+    const unlisten = signal && whenAborted(signal, () => finish({}))
+    this.#asked.add(reader)
+    this.send(async (far) => {
+      this.#other.#streams.add(served)
+      try {
+        for await (const item of serve(far, served.signal)) this.#other.send(() => items.push(item) && arrival.resolve())
+        this.#other.send(() => finish({}))
+      } catch (error) {
+        this.#other.send(() => finish({ error }))
+      } finally {
+        this.#other.#streams.delete(served)
+      }
+    })
+    try {
+      while (items.length > 0 || end === undefined) {
+        if (items.length > 0) yield items.shift() as T
+        else await arrival.promise
+        arrival = deferred()
+      }
+      if ('error' in end) throw end.error
+    } finally {
+      this.#asked.delete(reader)
+      unlisten?.()
+      this.send(() => served.abort())
+    }
+  }
+
+  /** This end's process is gone. The other end learns of that after all earlier messages. */
+  drop(evidence: Evidence): void {
+    this.send(() => this.#other.end(evidence))
+    this.isUp = false
+  }
+
+  end(evidence: Evidence): void {
+    if (!this.isUp) return
+    this.isUp = false
+    this.#world.ended(evidence)
+    for (const each of this.#asked) each.reject(this.#lost())
+    for (const each of [...this.#streams, this.#closing]) each.abort()
+  }
+
+  #lost(): SkeinError {
+    return new SkeinError('ERR_SKEIN_LINK_LOST', 'the link was lost', { node: this.#world.node })
+  }
+}

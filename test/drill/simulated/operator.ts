@@ -1,0 +1,115 @@
+/** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
+import { pause } from '../../../lib/base/pause.js'
+import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
+import { type Action, formatAction, formatStep, type HostName, isFault, type Step, type Target } from '../steps.js'
+import { change } from './changes.js'
+import { inflict } from './faults.js'
+import type { Host } from './host.js'
+import { clusterUnrest, shopUnrest } from './judge-rest.js'
+import { judgeCommand } from './judge-truth.js'
+import { renew } from './renewals.js'
+import { type Files, firstFiles, stackOf } from './shop.js'
+import { Terminal } from './terminal.js'
+import type { World } from './world.js'
+
+/** The longest wait for anything to converge. */
+const patienceMs = 150_000
+const lookEveryMs = 500
+const attendEveryMs = 3_000
+
+export class Operator {
+  readonly world: World
+  readonly terminal: Terminal
+  /** The keys for the clusters that restores will found. */
+  readonly spareKeys: PlannedFounder[]
+  /** The last files that are known to be good. */
+  files = firstFiles
+  /** What should run. Undefined after a command has failed. */
+  wanted: Files | undefined
+  backup: { readonly bytes: Uint8Array; readonly files: Files; readonly wanted: Files | undefined } | undefined
+  weather: 'calm' | 'stormy' = 'calm'
+
+  constructor(world: World, spareKeys: PlannedFounder[]) {
+    this.world = world
+    this.spareKeys = spareKeys
+    this.terminal = new Terminal(world)
+  }
+
+  async play(step: Step): Promise<void> {
+    const { action, meanwhile } = step
+    this.world.tell(`STEP ${formatStep(step)}`)
+    this.world.judge.service.begin(step)
+    this.weather = meanwhile === undefined ? 'calm' : 'stormy'
+    const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#act(meanwhile.action))
+    await Promise.all([this.#act(action), later])
+    await this.settle()
+    if (this.wanted !== undefined) return
+    this.weather = 'calm'
+    await this.deploy(this.files)
+    await this.settle()
+  }
+
+  async deploy(files: Files): Promise<void> {
+    const command = () => this.terminal.deploy(stackOf(files), { prune: true })
+    const isDone = await judgeCommand(this.world, this.weather, command, Object.values(files))
+    if (isDone) this.files = files
+    this.wanted = isDone ? files : undefined
+  }
+
+  settle(): Promise<void> {
+    return this.until(() => clusterUnrest(this.world) ?? shopUnrest(this.world, this.wanted))
+  }
+
+  /** Reads why the database or the cache is away, also while another command waits. Never resolves. */
+  async attend(): Promise<never> {
+    for (; ; await this.sleep(attendEveryMs)) {
+      for (const role of ['db', 'cache'] as const)
+        if (this.world.judge.service.gaps.has(role) && clusterUnrest(this.world) === undefined) await this.#followAdvice(role)
+    }
+  }
+
+  /** Waits until `unrest` finds nothing. */
+  async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
+    const { time, judge } = this.world
+    for (const endMs = time.nowMs + patienceMs; ; await this.sleep(lookEveryMs)) {
+      const words = await unrest()
+      if (words === undefined) return
+      if (time.nowMs > endMs) judge.breaks('rest', `after ${patienceMs / 1_000} s, ${words}`)
+    }
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(this.world.time.clock, ms)
+  }
+
+  hostOf(target: Target): Host {
+    const { world } = this
+    if (target === 'leader') return world.leader ?? world.host('h1')
+    return world.host(
+      target === 'db' || target === 'cache' ? ((world.judge.data.homeOf(target)?.host ?? 'h1') as HostName) : target,
+    )
+  }
+
+  async #act(action: Action): Promise<void> {
+    if (action.kind === 'restore' || action.kind === 'upgrade') return await renew(this, action)
+    if (!isFault(action)) return await change(this, action)
+    const host = this.hostOf('host' in action ? action.host : 'h1')
+    this.world.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
+    await this.world.judge.service.outage(() => inflict(this, action, host))
+    this.world.tell(`REPAIRED ${action.kind}`)
+  }
+
+  /** The operator knows where the data is, or that it is lost, but acts only when skein asks for that. */
+  async #followAdvice(role: 'db' | 'cache'): Promise<void> {
+    const { data } = this.world.judge
+    // A question that a fault cuts off is asked again.
+    const why = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
+    const [, name] = /`skein volume bind (\S+)/.exec(why?.text ?? '') ?? []
+    const home = data.homeOf(role)
+    if (name === undefined || home === undefined) return
+    this.world.tell(`  | ${why?.text}`)
+    if (home.isDestroyed) data.givenUp(role)
+    const line = `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
+    await judgeCommand(this.world, this.weather, () => this.terminal.run(line), [])
+  }
+}

@@ -1,0 +1,137 @@
+/** A peer's pretended link pool, and the calls that its manager and its agent make over it. */
+import type { AgentLink } from '../../../lib/agent/agent.js'
+import type { SessionApi } from '../../../lib/api/session.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { pause } from '../../../lib/base/pause.js'
+import type { ManagerOptions } from '../../../lib/manager/index.js'
+import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
+import type { Evidence } from '../../../lib/overlay/transport/transport.js'
+import type { Identity } from '../../../lib/security/index.js'
+import type { Link } from './link.js'
+import type { Network, Socket } from './network.js'
+import type { Peer } from './peer.js'
+
+/** The operator's terminal is on the network too, and is no peer. */
+export type Far = Peer | undefined
+
+const nothing = (): undefined => undefined
+
+export class PeerLinks implements Socket<Far> {
+  readonly host: string
+  readonly node: string
+  readonly clock: Clock
+  readonly owner: Far
+  readonly links = new Map<string, Link<Far>>()
+  readonly #network: Network<Far>
+  readonly #observers = new Set<(event: LinkEvent) => void>()
+
+  constructor(network: Network<Far>, { host, node, clock, owner }: Pick<Socket<Far>, 'host' | 'node' | 'clock' | 'owner'>) {
+    this.#network = network
+    this.host = host
+    this.node = node
+    this.clock = clock
+    this.owner = owner
+  }
+
+  /** The links to peers, by node. */
+  peers(): readonly (readonly [string, Link<Peer>])[] {
+    return [...this.links].filter(([node]) => node !== 'operator') as [string, Link<Peer>][]
+  }
+
+  linkChanged({ node, host, owner }: Socket<Far>, evidence: Evidence | undefined): void {
+    if (owner === undefined) return
+    if (evidence === undefined) {
+      this.#emit({ type: 'up', node, identity: { node } as Identity, dialledAt: undefined })
+      return
+    }
+    this.#emit({ type: 'down', node, evidence, reason: evidence })
+    this.clock.after(50, () => {
+      if (this.#network.dial(this.host, host) === 'refused')
+        this.#emit({ type: 'missed', node, address: host, evidence: 'refused', error: unreachable(host) })
+    })
+  }
+
+  managerOptions() {
+    const self = this.owner as Peer
+    return {
+      pool: this.#pool(),
+      forward: async (to, verb, params, { signal, ...head }) =>
+        await this.#to(to).call(({ manager }) => manager.control.carryOut(verb, params, head), { ...head, signal }),
+      forwardStream: (to, verb, params, signal) =>
+        this.#to(to).stream(({ manager }, over) => manager.control.carryOutStream(verb, params, over), signal),
+      sendToEngine: async (to, request, deadlineMs, signal) =>
+        to === this.node
+          ? await self.askEngine(request, signal)
+          : await this.#to(to).call((peer) => peer.askEngine(request, signal), { deadlineMs, signal }),
+      dial: async (address) => {
+        const finding = this.#network.dial(this.host, address.replace(/:.*/, ''))
+        await pause(this.clock, finding === 'silent' ? 1_000 : 2)
+        return finding
+      },
+      // Gossip, logs, proxies and state machines take no part.
+      rows: { rows: () => [], async *watch() {}, ageMs: nothing },
+      load: nothing,
+      endpoints: () => [],
+      async *localLogs() {},
+      async *remoteLogs() {},
+      askProxy: () => Promise.reject(unreachable('proxy')),
+      acme: undefined,
+      machines: { get: nothing, named: async () => undefined },
+    } satisfies Partial<ManagerOptions>
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  session(leader: string | undefined): AgentLink {
+    const link = this.links.get(leader ?? '') as Link<Peer> | undefined
+    if (link === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known yet', { leader: undefined })
+    const api: SessionApi = {
+      open: (...given) => link.call(({ manager }) => manager.sessions().open(...given)),
+      beat: (...given) => link.call(({ manager }) => manager.sessions().beat(...given)),
+      report: (...given) => link.call(({ manager }) => manager.sessions().report(...given)),
+      leave: (...given) => link.call(({ manager }) => manager.sessions().leave(...given)),
+      assignments: (node, session, signal) =>
+        link.stream(({ manager }, over) => manager.sessions().assignments(node, session, over), signal),
+    }
+    return { api, closed: link.closed }
+  }
+
+  #pool(): LinkPool {
+    const pool = {
+      links: [],
+      link: (node: string) => this.links.get(node),
+      observe: (listener: (event: LinkEvent) => void) => {
+        this.#observers.add(listener)
+        return () => this.#observers.delete(listener)
+      },
+      // The network links all peers by itself.
+      keep: nothing,
+      release: nothing,
+      forget: nothing,
+      sendRaft: (node: string, whole: Uint8Array) => {
+        this.links.get(node)?.send((peer) => {
+          const message = peer?.manager.links.unwrap(this.node, whole)
+          if (message !== undefined) peer?.manager.raft.receive(message.from, message.frame)
+        })
+        return this.links.has(node)
+      },
+      callBulk: async (node: string, _method: string, { from, piece }: { from: number; piece: Uint8Array }, o: object) =>
+        await this.#to(node).call(({ manager }) => manager.raft.receiveSnapshotPiece(from, piece), o),
+    }
+    return pool as unknown as LinkPool
+  }
+
+  #to(node: string): Link<Peer> {
+    const link = this.links.get(node)
+    if (link === undefined) throw unreachable(node)
+    return link as Link<Peer>
+  }
+
+  #emit(event: LinkEvent): void {
+    for (const listener of [...this.#observers]) listener(event)
+  }
+}
+
+export function unreachable(address: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached`, { address })
+}

@@ -1,0 +1,151 @@
+/** One start of a peer: the real manager and the real agent, over pretended links and a pretended driver. */
+import { Agent, type AgentLink } from '../../../lib/agent/agent.js'
+import { deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { Manager } from '../../../lib/manager/index.js'
+import { ownSoftware } from '../../../lib/model/level.js'
+import type { NodeDescription } from '../../../lib/model/node.js'
+import { OwnCaller } from '../../../lib/peer/local-caller.js'
+import { callEngine, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
+import { callerOver } from './caller.js'
+import { type Directory, raftDir } from './directory.js'
+import { PretendedDriver } from './driver.js'
+import type { Host } from './host.js'
+import { PretendedMembership } from './membership.js'
+import { PeerLinks } from './peer-links.js'
+import type { ProcessClock } from './time.js'
+import type { World } from './world.js'
+
+/** An election takes the usual one to two seconds. The usual ten ticks a second would double the cost of a seed. */
+const raftTimes = { tickMs: 333, electionTicks: 3 }
+const previousSoftware = { version: '0.4.0', level: 4 }
+
+export class Peer {
+  readonly node: string
+  readonly links: PeerLinks
+  /** Resolves with the error if the peer cannot go on. */
+  readonly failed = deferred<unknown>()
+  readonly #world: World
+  readonly #host: Host
+  readonly #directory: Directory
+  readonly #clock: ProcessClock
+  readonly #driver: PretendedDriver
+  readonly #membership: PretendedMembership<Peer | undefined>
+  readonly #stopping = new AbortController()
+  #manager: Manager | undefined
+  #agent: Agent | undefined
+  #started: Promise<void> | undefined
+  #unobserve: (() => void) | undefined
+  hasLeft = false
+
+  constructor(world: World, host: Host, directory: Directory) {
+    const { node, cluster } = directory.identity
+    const [clock, stopping] = [world.time.processClock(), this.#stopping.signal]
+    this.node = node
+    this.#world = world
+    this.#host = host
+    this.#directory = directory
+    this.#clock = clock
+    this.links = new PeerLinks(world.network, { host: host.name, node, clock, owner: this })
+    this.#membership = new PretendedMembership(world.time, world.network, this.links)
+    const relay = callerOver(this.links, world.time.random, stopping)
+    const caller = new OwnCaller({ clock, manager: () => this.#manager, relay, stopping })
+    this.#driver = new PretendedDriver(
+      world,
+      host,
+      clock,
+      engineStoreHost(caller, cluster, node, () => host.name),
+    )
+  }
+
+  /** Only a peer that has opened its manager has links. */
+  get manager(): Manager {
+    if (this.#manager === undefined) throw new Error('the manager is not open')
+    return this.#manager
+  }
+
+  get isLeading(): boolean {
+    return this.#manager?.leading === true
+  }
+
+  get isServing(): boolean {
+    return this.#agent?.session !== undefined && !this.#stopping.signal.aborted
+  }
+
+  start(): void {
+    this.#started = this.#start().catch(this.failed.resolve)
+  }
+
+  /** Stops in the order of `lib/peer/peer`. */
+  async stop(tasks: 'keep-tasks' | 'stop-tasks'): Promise<void> {
+    this.#stopping.abort()
+    await this.#started
+    await this.#agent?.stop({ drain: tasks === 'keep-tasks' ? 'keep-containers' : 'stop-tasks' })
+    this.hasLeft = true
+    this.#world.network.announce()
+    await this.#manager?.stop()
+    this.end('closed')
+  }
+
+  /** Ends the process at once. */
+  end(evidence: 'closed' | 'reset'): void {
+    this.#clock.end()
+    this.#unobserve?.()
+    this.#world.network.close(this.links, evidence)
+  }
+
+  async askEngine(request: unknown, signal: AbortSignal): Promise<unknown> {
+    if (!this.#host.engine.isUp) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'the engine is away', { address: 'engine' })
+    return await callEngine([this.#driver], request, signal)
+  }
+
+  async #start(): Promise<void> {
+    const [{ time, network, judge }, host, clock] = [this.#world, this.#host, this.#clock]
+    const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)
+    const logger = judge.loggerOf(host.name)
+    const common = { clock, random: time.random, storage, logger }
+    const manager = await Manager.open({
+      founding: undefined,
+      ...this.#directory.identity,
+      ...common,
+      ...raftTimes,
+      ...this.links.managerOptions(),
+      raftDir,
+      raftFiles: files,
+      membership: this.#membership,
+      votersWanted: undefined,
+    })
+    this.#manager = manager
+    void manager.failed.then(this.failed.resolve)
+    manager.observeLeader((leader) => leader === this.node && this.#world.tell(`${host.name} leads`))
+    manager.start()
+    this.#unobserve = network.observe(() => this.#membership.look())
+    network.open(this.links)
+    const { signal } = this.#stopping
+    const knowsLeader = (): boolean => manager.leaderNode() !== undefined && manager.store.view().node(this.node) !== undefined
+    while (!knowsLeader() && !signal.aborted) await manager.waitForChange(200, signal)
+    if (signal.aborted) return
+    const software = host.release === 'previous' ? previousSoftware : ownSoftware
+    this.#agent = new Agent({
+      ...common,
+      node: this.node,
+      description: async () => ({ ...this.#description(), software }),
+      address: () => host.address,
+      drivers: [this.#driver],
+      connect: (over) => this.#connect(manager, over),
+    })
+    await this.#agent.start()
+    void this.#agent.ended.then((error) => error !== undefined && this.failed.resolve(error))
+  }
+
+  #description(): NodeDescription {
+    const resources = { cpuNanos: 2e9, memoryBytes: 2 ** 32 }
+    const driverStatus = { docker: this.#driver.status() }
+    return { hostname: this.#host.name, os: 'linux', arch: 'x64', pid: 1, resources, drivers: ['docker'], driverStatus }
+  }
+
+  async #connect(manager: Manager, signal: AbortSignal): Promise<AgentLink> {
+    await manager.servingWithin(1_000, signal)
+    return manager.leading ? { api: manager.sessions(), closed: manager.term } : this.links.session(manager.leaderNode())
+  }
+}

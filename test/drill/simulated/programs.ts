@@ -1,0 +1,41 @@
+/** What the shop's programs do in a pretended container. */
+import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { Time } from './time.js'
+
+export const servers = ['db', 'cache', 'app', 'web'] as const
+export type Server = (typeof servers)[number]
+
+export interface Program {
+  /** The service's name without the stack. */
+  readonly name: string
+  readonly role: Server | 'report' | 'migration'
+  /** The image's tag, as `v3-slow`. */
+  readonly version: string
+  /** The values of its secrets, and its label. */
+  readonly settings: string
+}
+
+export const noteLabel = 'shop.note'
+
+export function programOf({ serviceName = '', spec, secrets }: Assigned): Program {
+  const name = serviceName.replace('shop_', '')
+  const role = name.endsWith('-pre-deploy') ? 'migration' : (servers.find((each) => name.startsWith(each)) ?? 'report')
+  const settings = [...[...secrets.values()].map((data) => Buffer.from(data).toString()), spec.container?.labels?.[noteLabel]]
+  return { name, role, version: tagOf(spec.image), settings: settings.join(' ') }
+}
+
+export function tagOf(image = ''): string {
+  return image.replace(/@.*/, '').replace(/.*:/, '')
+}
+
+/** A job completes only if it then reaches the database. The migration of a bad version works. */
+export function behaviourOf(
+  { role, version }: Program,
+  time: Time,
+): { readonly afterMs: number; readonly outcome: 'serves' | 'hangs' | 'crashes' | 'completes' } {
+  const afterMs = time.between(100, 2_000)
+  if (role === 'report' || role === 'migration') return { afterMs, outcome: 'completes' }
+  if (version.endsWith('crashing')) return { afterMs, outcome: 'crashes' }
+  if (version.endsWith('never-healthy')) return { afterMs, outcome: 'hangs' }
+  return { afterMs: version.endsWith('slow') ? afterMs + 6_000 : afterMs, outcome: 'serves' }
+}

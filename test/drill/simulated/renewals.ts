@@ -1,0 +1,64 @@
+/** The steps that replace every peer: the upgrade and the restore. */
+import { assert } from '../../../lib/base/assert.js'
+import { messageOf, SkeinError } from '../../../lib/base/errors.js'
+import { pause } from '../../../lib/base/pause.js'
+import { shuffle } from '../../../lib/base/random.js'
+import { releaseLevel } from '../../../lib/base/version.js'
+import type { Renewal } from '../steps.js'
+import { join, restore } from './founding.js'
+import type { Host } from './host.js'
+import type { Operator } from './operator.js'
+
+const joinWithinMs = 10_000
+
+export async function renew(operator: Operator, { kind }: Renewal): Promise<void> {
+  const { world } = operator
+  if (kind === 'restore') return await world.judge.service.outage(() => restoreCluster(operator))
+  for (const host of shuffle(world.time.random, world.hosts)) {
+    const allowPeer = await host.stopPeer(host.usualStop)
+    host.release = 'present'
+    await operator.sleep(world.time.between(300, 1_500))
+    allowPeer()
+    await operator.settle()
+  }
+  await operator.until(() =>
+    world.leader?.peer?.manager.status().level === releaseLevel ? undefined : 'the level has not risen',
+  )
+}
+
+/** Follows docs/backup.md. Any host may be the first, and the others join some seconds later. */
+export async function restoreCluster(operator: Operator): Promise<void> {
+  const { world, backup } = operator
+  const [first, ...others] = shuffle(world.time.random, world.hosts)
+  const keys = operator.spareKeys.shift()
+  assert(backup !== undefined && first !== undefined && keys !== undefined, 'a restore has a backup, a host and keys')
+  const allowPeers = await Promise.all(world.hosts.map((host) => host.stopPeer('stop-tasks')))
+  for (const host of world.hosts) host.directory = undefined
+  world.tell(`${first.name}: the backup is restored`)
+  first.directory = await restore(world, first, backup.bytes, keys)
+  operator.files = backup.files
+  operator.wanted = backup.wanted
+  for (const allow of allowPeers) allow()
+  for (const host of others) {
+    await operator.sleep(world.time.between(500, 6_000))
+    await operator.until(async () => ((await joinAgain(operator, host)) ? undefined : `${host.name} cannot join`))
+  }
+}
+
+/** Resolves with false if no leader admitted the host. */
+export async function joinAgain({ world }: Operator, host: Host): Promise<boolean> {
+  const { leader } = world
+  if (leader?.peer === undefined || !world.network.reaches(host.name, leader.name) || host.isFull) return false
+  try {
+    // A leader that is killed never answers.
+    const directory = await Promise.race([join(world, host, leader.peer), pause(world.time.clock, joinWithinMs)])
+    if (directory === undefined) return false
+    host.directory = directory
+    host.startPeer()
+    return true
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    world.tell(`${host.name} is not admitted: ${messageOf(error)}`)
+    return false
+  }
+}

@@ -1,0 +1,63 @@
+/** The operator's stack files: `examples/shop`, read once and then edited in memory. */
+import { readFile } from 'node:fs/promises'
+import { basename } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { loadStack, type Stack } from '../../../lib/compose/load.js'
+import type { ServiceSpec } from '../../../lib/model/service.js'
+import { noteLabel, type Server } from './programs.js'
+
+/** What one service is asked to run. */
+export interface Wanted {
+  readonly name: string
+  readonly version: string
+  readonly replicas: number
+  /** The app's key for receipts, and its label. */
+  readonly secret?: string
+  readonly label?: string
+}
+
+export type Files = Readonly<Record<Server, Wanted>>
+
+export const firstFiles: Files = {
+  db: { name: 'db', version: 'v0', replicas: 1 },
+  cache: { name: 'cache', version: 'v0', replicas: 1 },
+  app: { name: 'app', version: 'v0', replicas: 2, secret: 'key0', label: 'note0' },
+  web: { name: 'web', version: 'v0', replicas: 2 },
+}
+
+/** A rename changes between two names. */
+export function otherName(name: string): string {
+  return name.endsWith('2') ? name.slice(0, -1) : `${name}2`
+}
+
+const shopDir = fileURLToPath(new URL('../../../../examples/shop/', import.meta.url))
+const stacks = new Map<string, Stack>()
+
+/** Must end before virtual time begins. */
+export async function loadShop(): Promise<void> {
+  for (const app of ['app', 'app2'])
+    for (const web of ['web', 'web2']) {
+      const read = async (path: string): Promise<Uint8Array> => {
+        if (path.includes('/secrets/')) return Buffer.from('password')
+        const text = await readFile(`${shopDir}${basename(path)}`, 'utf8')
+        return Buffer.from(text.replaceAll('  app:', `  ${app}:`).replaceAll('  web:', `  ${web}:`))
+      }
+      if (!stacks.has(app + web)) stacks.set(app + web, await loadStack(['/srv/shop/compose.yaml'], { read }))
+    }
+}
+
+export function stackOf(files: Files): Stack {
+  const { app, web } = files
+  const stack = stacks.get(app.name + web.name) as Stack
+  const edit = (spec: ServiceSpec): ServiceSpec => {
+    const wanted = Object.values(files).find(({ name }) => spec.name === `shop_${name}`)
+    // The report has the app's image.
+    const image = `registry.test/${spec.task.image?.replace(/:.*/, '')}:${(wanted ?? app).version}`
+    const labelled = wanted?.label && { container: { ...spec.task.container, labels: { [noteLabel]: wanted.label } } }
+    return { ...spec, ...(wanted && { mode: { replicas: wanted.replicas } }), task: { ...spec.task, image, ...labelled } }
+  }
+  const secrets = stack.secrets.map((secret) =>
+    secret.name.includes('receipt_key') ? { ...secret, data: Buffer.from(app.secret ?? '') } : secret,
+  )
+  return { ...stack, builds: [], services: stack.services.map(edit), secrets }
+}

@@ -1,0 +1,87 @@
+/** Runs the real commands of `skein` on a machine of the operator's, which no fault touches. */
+import { Command } from 'commander'
+import { clusterOver } from '../../../lib/api/cluster.js'
+import type { ControlCaller } from '../../../lib/api/control.js'
+import type { Cluster } from '../../../lib/api/types.js'
+import { messageOf, SkeinError } from '../../../lib/base/errors.js'
+import { type Act, actIn } from '../../../lib/cli/command.js'
+import { addJobCommands } from '../../../lib/cli/commands/job.js'
+import { addNodeCommands } from '../../../lib/cli/commands/node.js'
+import { addRolloutCommands } from '../../../lib/cli/commands/rollout.js'
+import { addServiceCommands } from '../../../lib/cli/commands/service.js'
+import { addStackCommands } from '../../../lib/cli/commands/stack.js'
+import { type DeployFlags, deployStack } from '../../../lib/cli/commands/stack-deploy.js'
+import { addVolumeCommands } from '../../../lib/cli/commands/volume.js'
+import type { CliWorld } from '../../../lib/cli/world.js'
+import type { Stack } from '../../../lib/compose/load.js'
+import { callerOver } from './caller.js'
+import { PeerLinks } from './peer-links.js'
+import type { World } from './world.js'
+
+export interface Outcome {
+  readonly isDone: boolean
+  readonly error?: unknown
+}
+
+type AddCommands = (program: Command, act: Act, world: CliWorld) => void
+
+/** Building the whole parser would cost more than most commands. */
+const nouns: Readonly<Record<string, AddCommands>> = {
+  job: addJobCommands,
+  node: addNodeCommands,
+  rollout: addRolloutCommands,
+  service: addServiceCommands,
+  stack: addStackCommands,
+  volume: addVolumeCommands,
+}
+
+export class Terminal {
+  readonly caller: ControlCaller
+  readonly cluster: Cluster
+  readonly #world: World
+  readonly #cli: CliWorld
+
+  constructor(world: World) {
+    const { clock, random } = world.time
+    const links = new PeerLinks(world.network, { host: 'desk', node: 'operator', clock, owner: undefined })
+    world.network.open(links)
+    this.#world = world
+    this.caller = callerOver(links, random, new AbortController().signal)
+    const cluster = Object.assign(clusterOver(this.caller, clock), { async [Symbol.asyncDispose]() {} })
+    this.cluster = cluster as unknown as Cluster
+    const write = (text: string | Uint8Array): void => {
+      for (const line of String(text).split('\n').filter(Boolean)) world.tell(`  | ${line}`)
+    }
+    const sink = { write, ready: async () => undefined, isTTY: false, columns: undefined, rows: undefined }
+    const used = { cwd: '/', env: { SKEIN_CONNECT: 'skein://' }, stdout: sink, stderr: sink, clock, random }
+    this.#cli = { ...used, onSignal: () => () => undefined, connect: async () => cluster } as unknown as CliWorld
+  }
+
+  run(line: string): Promise<Outcome> {
+    return this.#run(line, line.split(' '), nouns[line.replace(/ .*/, '')] as AddCommands)
+  }
+
+  deploy(stack: Stack, flags: DeployFlags): Promise<Outcome> {
+    const line = `stack deploy shop ${flags.detach ? '--detach' : '--prune'}`
+    return this.#run(line, [], (program, act) => program.action(act((session) => deployStack(session, stack, flags))))
+  }
+
+  async #run(line: string, words: readonly string[], add: AddCommands): Promise<Outcome> {
+    const [world, program] = [this.#world, new Command().exitOverride().enablePositionalOptions()]
+    let isDone = false
+    const finish = (code: number): void => {
+      isDone = code === 0
+    }
+    world.tell(`$ skein ${line}`)
+    try {
+      add(program, actIn(this.#cli, finish), this.#cli)
+      await program.parseAsync(words, { from: 'user' })
+      world.tell(`  ${isDone ? 'done' : 'failed'}`)
+      return { isDone }
+    } catch (error) {
+      world.tell(`  failed: ${messageOf(error)}`)
+      if (!(error instanceof SkeinError)) world.judge.escaped(error)
+      return { isDone: false, error }
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/** The agent's handle for one pretended container. It follows `lib/drivers/docker/container-unit`. */
+import { pauseOrThrow } from '../../../lib/agent/waits.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { pause } from '../../../lib/base/pause.js'
+import type { Unit, UnitEnd } from '../../../lib/drivers/driver.js'
+import { containerWaitMs } from '../../../lib/model/outliving.js'
+import { engineLostMessage } from '../../../lib/model/task.js'
+import type { Container, Engine } from './engine.js'
+
+export interface UnitParts {
+  awaitPredecessors(signal: AbortSignal): Promise<void>
+  /** Removes the container, now or when the engine is back. */
+  release(): void
+}
+
+export function unitOf(engine: Engine, container: Container, clock: Clock, parts: UnitParts): Unit {
+  const ended = deferred<UnitEnd>()
+  const finish = (end: UnitEnd): void => {
+    parts.release()
+    ended.resolve(end)
+  }
+  const away = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLostMessage, { address: engine.host })
+  void container.exit.promise.then(async (code) => {
+    const untilMs = clock.now() + containerWaitMs
+    do await pause(clock, engine.isUp ? 20 : 250)
+    while (!engine.isUp && clock.now() < untilMs)
+    finish({ code, ...(container.endedWithEngine && { why: engineLostMessage }) })
+  })
+  const stop = async (): Promise<void> => {
+    if (container.state === 'created') finish({ code: 137, why: 'stopped before it started' })
+    engine.stop(container)
+    await ended.promise
+  }
+  return {
+    async start(signal) {
+      await parts.awaitPredecessors(signal)
+      await pauseOrThrow(clock, 100, signal)
+      if (engine.isUp) return engine.start(container)
+      finish({ code: 126, why: engineLostMessage })
+      throw away()
+    },
+    wait: () => ended.promise,
+    stop,
+    remove: stop,
+    async *logs() {},
+    async exec() {
+      if (!engine.isUp) throw away()
+      return container.state === 'healthy' ? 0 : 1
+    },
+  }
+}
