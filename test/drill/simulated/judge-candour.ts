@@ -1,5 +1,5 @@
 /** Candour: when a server has been away for over 10 s, skein names the node, the volume or the quorum that is the cause. */
-import type { Cluster } from '../../../lib/api/types.js'
+import type { Cluster, Task } from '../../../lib/api/types.js'
 import { isOneOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import { type Server, servers } from './programs.js'
@@ -8,7 +8,7 @@ import type { World } from './world.js'
 const patienceMs = 10_000
 /** After a repair the cause is gone, and skein gets this long to start a container. */
 const askEveryMs = 5_000
-const causes = /\bh[123]\b|node|volume|directory|quorum|waits for shop_/
+const causes = /\bh[123]\b|node|volume|directory|quorum|registry|waits for shop_/
 
 /** Never resolves. */
 export async function watchCandour(world: World, cluster: Cluster): Promise<never> {
@@ -33,13 +33,14 @@ async function reasonsFor(cluster: Cluster, role: string): Promise<string> {
   try {
     const [nodes, services, tasks] = await Promise.all([cluster.nodes.list(), cluster.services.list(), cluster.tasks.list()])
     const isIts = (name: string): boolean => name.startsWith(`shop_${role}`)
+    // A slot that waits for its next attempt has only the last rejection to show.
+    const isCurrent = ({ desired, observed }: Task): boolean =>
+      desired === 'ready' || desired === 'running' || observed === 'rejected'
     return [
       ...(nodes.stale ? ['no quorum'] : []),
       ...nodes.items.flatMap(({ name, state }) => (state === 'ready' ? [] : `${name} is ${state}`)),
       ...services.items.flatMap(({ name, why }) => (isIts(name) ? (why ?? []) : [])),
-      ...tasks.items.flatMap(({ serviceName, why, desired }) =>
-        isIts(serviceName) && ['ready', 'running'].includes(desired) ? why : [],
-      ),
+      ...tasks.items.flatMap((task) => (isIts(task.serviceName) && isCurrent(task) ? task.why : [])),
     ].join('; ')
   } catch (error) {
     if (isOneOf(error, ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_NO_QUORUM', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT']))
