@@ -53,11 +53,12 @@ export class SlotFiller {
 
   #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
     const { view, freshness } = this.#course
+    const isWanted = (task: Task): boolean => freshness.isCurrent(task) || task.specVersion === versionFor(this.#course, slot)
     const stays = occupancy.state === 'ended' ? occupancy.last : keeps
     for (const task of slot.tasks) {
       if (task === keeps || task === successor || !isMeantToRun(task)) continue
       if (stays !== undefined && task.generation > stays.generation) this.#abandon(task, stays)
-      else if (!(isAway(view, task) && mayComeBack(occupancy, task) && freshness.isCurrent(task))) this.changes.shutdown(task)
+      else if (!(isAway(view, task) && mayComeBack(occupancy, task) && isWanted(task))) this.changes.shutdown(task)
     }
   }
 

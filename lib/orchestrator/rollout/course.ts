@@ -30,11 +30,45 @@ export function isHeld({ service, gate }: Course): boolean {
  */
 export function versionFor(course: Course, { tasks }: Slot): number | undefined {
   const { specVersion, rollout, kept } = course.service
-  if (!isHeld(course) || rollout?.rollback !== undefined) return specVersion
+  if (rollout?.rollback !== undefined) return specVersion
+  if (!isHeld(course)) return versionDuringTrial(course, tasks) ?? specVersion
   const last = tasks.find(isMeantToRun) ?? tasks.findLast(({ desired }) => desired !== 'remove')
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (course.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+}
+
+/**
+ * While another slot tries the new version for the first time, a slot that loses its task restarts on its good version. Otherwise
+ * one lost node and a bad version would take both replicas of a service. Undefined for all other slots.
+ */
+function versionDuringTrial(course: Course, tasks: readonly Task[]): number | undefined {
+  const { rollout, kept = [] } = course.service
+  const last = tasks.at(-1)
+  if (rollout?.phase !== 'updating' || rollout.done > 0 || last === undefined || last.desired === 'remove') return undefined
+  if (course.freshness.isCurrent(last)) return undefined
+  // A task may be older than all kept versions, because tasks that match a new version stay.
+  const isGood = kept.find(({ specVersion }) => specVersion >= last.specVersion)?.verdict === 'good'
+  return isGood && isOnTrial(course) ? last.specVersion : undefined
+}
+
+const trials = new WeakMap<Course, boolean>()
+
+/** True if some slot has a task of the new version that waits for no other slot. The answer holds for the whole plan. */
+function isOnTrial(course: Course): boolean {
+  const { view, service } = course
+  const tries = (tasks: readonly Task[]): boolean =>
+    ableTasks(view, tasks).some(
+      ({ specVersion, node, desired }) =>
+        specVersion === service.specVersion && node !== undefined && (desired === 'running' || !tasks.some(isServing)),
+    )
+  const { cohorts, unsteady } = view.census(service.id)
+  const isTried =
+    trials.get(course) ??
+    (Boolean(cohorts.get(service.specVersion)?.steadySince.size) ||
+      [...unsteady].some((slot) => tries([...view.tasksOfSlot(service.id, slot)])))
+  trials.set(course, isTried)
+  return isTried
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */

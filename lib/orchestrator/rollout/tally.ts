@@ -9,7 +9,7 @@ import { earlier } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import type { Course } from './course.js'
+import { type Course, versionFor } from './course.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
 import { type Counts, settleMs } from './policy.js'
 import type { Resting } from './resting.js'
@@ -142,8 +142,9 @@ export class Tally implements Counts {
   #addDown(place: Place, task: Task | undefined): void {
     const { freshness } = this.#course
     const { slot } = place
-    if (task !== undefined && !freshness.isCurrent(task)) this.idle.push(task)
-    else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
+    if (task !== undefined && !freshness.isCurrent(task)) {
+      if (versionFor(this.#course, slot) !== task.specVersion) this.idle.push(task)
+    } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
     else if (this.#isOverdue(task)) return
     else if (!this.#isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { failingWords } from '../../../lib/model/health.js'
+import { keptNodeMessage } from '../../../lib/model/node.js'
 import type { Task } from '../../../lib/model/task.js'
-import { running, served, World } from './world.js'
+import { running, served, stopOps, World } from './world.js'
 
 const all = (word: string, count = 5) => Array.from({ length: count }, () => word)
 const five = { replicas: 5 }
@@ -181,4 +182,33 @@ t.test('a rollout waits for the rollout of its dependency, then for its pre-depl
   t.match(world.run(4_000).rollout.reason, /waits for db/)
   t.match([world.run(2_000).rollout.reason, world.serving], [/pre-deploy/, all('v1')])
   t.strictSame(world.run().serving, all('v2'))
+})
+
+for (const [order, shape] of Object.entries({ 'start-first': served, 'stop-first': {} })) {
+  t.test(`${order}: a slot that loses its node during the first trial restarts on its good version`, async (t) => {
+    for (const command of ['hangs', 'v2']) {
+      const world = new World({ replicas: 2, ...shape }, { level: 5 }).deploy(command).run(1_000)
+      world.apply(...stopOps(world.tables, world.named('n2').id))
+      t.equal(world.run(2_000).serving.at(-1), 'v1')
+      t.strictSame(world.run().serving, all(command === 'v2' ? 'v2' : 'v1', 2))
+    }
+  })
+}
+
+t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
+  for (const isPaused of [false, true]) {
+    const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
+    const [{ id }, [kept]] = [world.named('n2'), world.running(world.id)]
+    if (isPaused) world.steer('pause')
+    world.apply({ op: 'node.status', id, state: 'down', message: keptNodeMessage })
+    world.run(2_000).apply({ op: 'node.status', id, state: 'ready', message: '' })
+    t.equal(kept?.node, id)
+    t.strictSame(world.run(2_000).running(world.id), [kept])
+  }
+})
+
+t.test('a slot that loses its node while the first slot still pulls tries the new version itself', async (t) => {
+  const world = new World({ replicas: 2 }, { level: 5 }).deploy('pulls 1').run(1_000)
+  world.apply(...stopOps(world.tables, world.named('n2').id))
+  t.strictSame(world.run(2_000).serving, ['v1', 'pulls'])
 })
