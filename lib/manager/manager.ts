@@ -454,11 +454,7 @@ export class Manager {
     const reconciler = new Reconciler({
       view: () => this.store.view(),
       time: this.store.time,
-      // Key writes do not affect scheduling, and may happen a thousand times a second.
-      onChange: (listener) =>
-        this.store.onChange((changes) => {
-          if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
-        }),
+      onChange: (listener) => this.#onPlannedChange(listener),
       submit: (ops) => this.store.submit(ops, { by: 'leader' }),
       clock,
       silence: Object.assign((node: string) => dispatcher.silentMs(node), {
@@ -501,6 +497,19 @@ export class Manager {
       this.#leaseKeeper,
       { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]
+  }
+
+  /** Follows everything that planners read. Key writes are no part of that, and may happen a thousand times a second. */
+  #onPlannedChange(listener: () => void): () => void {
+    const undo = [
+      this.store.onChange((changes) => {
+        if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
+      }),
+      this.store.onVolumes(listener),
+    ]
+    return () => {
+      for (const each of undo) each()
+    }
   }
 
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */

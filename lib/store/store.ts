@@ -64,10 +64,12 @@ export class Store implements AsyncDisposable {
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
   readonly #machineListeners = new Set<() => void>()
+  readonly #volumeListeners = new Set<() => void>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   /** Changes that have been applied but not yet sent to watchers. */
   #unpublished: Change[] = []
+  #hasVolumeChanged = false
 
   /**
    * Opens an empty store: raft restores its snapshot and applies its entries.
@@ -124,6 +126,7 @@ export class Store implements AsyncDisposable {
     this.time.advanceTo(command.atMs)
     const { outcome, changes } = applyCommand(tables, command, index, term)
     for (const change of changes) this.#unpublished.push(change)
+    this.#hasVolumeChanged ||= command.ops.some(({ op }) => op.startsWith('volume.'))
     return outcome
   }
 
@@ -134,6 +137,8 @@ export class Store implements AsyncDisposable {
     this.#unpublished = []
     this.#note?.reached(this.#tables.version)
     this.#publish(changes)
+    if (this.#hasVolumeChanged) for (const listener of this.#volumeListeners) listener()
+    this.#hasVolumeChanged = false
     if (this.#tables.machines.takeChanged()) for (const listener of this.#machineListeners) listener()
   }
 
@@ -228,11 +233,18 @@ export class Store implements AsyncDisposable {
     return () => this.#machineListeners.delete(listener)
   }
 
+  /** Like `onMachines`, for commands that bind or release a volume. */
+  onVolumes(listener: () => void): () => void {
+    this.#volumeListeners.add(listener)
+    return () => this.#volumeListeners.delete(listener)
+  }
+
   /** Ends every watch and records the applied index. Idempotent. */
   async close(): Promise<void> {
     this.#watchers.close()
     this.#listeners.clear()
     this.#machineListeners.clear()
+    this.#volumeListeners.clear()
     await this.#note?.close()
     this.#closed.resolve(undefined)
   }

@@ -43,6 +43,16 @@ t.test('a seed tells the same story twice, and another seed tells another', asyn
   t.same((await simulate({ seed: 7, steps })).story, story)
 })
 
+t.test('a binding starts the waiting task, although nothing else changes', async (t) => {
+  const { story, broken } = await simulate({ seed: 242, steps: parseSteps('upgrade; restore') })
+  const after = story.slice(story.findIndex((line) => line.includes('is bound to')))
+  t.equal(broken, undefined)
+  t.match(
+    after.find((line) => line.endsWith('starts')),
+    /cache/,
+  )
+})
+
 t.test('a leader that admits any data breaks the promise of data, and the year shrinks to its cause', async (t) => {
   falsify<Admission>(t, 'volumes.admit', () => ({ type: 'go', existing: [], isGlobal: false }))
   const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
