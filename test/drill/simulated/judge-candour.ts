@@ -7,23 +7,23 @@ import type { World } from './world.js'
 
 const patienceMs = 10_000
 /** After a repair the cause is gone, and skein gets this long to start a container. */
-const askEveryMs = 5_000
+const reactionMs = 5_000
 const causes = /\bh[123]\b|node|volume|directory|quorum|registry|waits for shop_/
 
 /** Never resolves. */
 export async function watchCandour(world: World, cluster: Cluster): Promise<never> {
   const { time, judge } = world
   const isAway = (role: Server): boolean =>
-    time.nowMs - (judge.service.gaps.get(role) ?? time.nowMs) > patienceMs - askEveryMs &&
+    time.nowMs - (judge.service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs &&
     !world.containers().some(({ program, state }) => program.role === role && state === 'starting')
-  const unexplained = new Set<Server>()
-  for (; ; await pause(time.clock, askEveryMs)) {
+  const unexplainedSince = new Map<Server, number>()
+  for (; ; await pause(time.clock, unexplainedSince.size > 0 ? 500 : reactionMs)) {
     for (const role of servers) {
       const reasons = isAway(role) ? await reasonsFor(cluster, role) : undefined
-      if (reasons === undefined || causes.test(reasons) || !isAway(role)) unexplained.delete(role)
-      else if (unexplained.has(role))
-        judge.breaks('candour', `${role} has been away for over 10 s, and skein says only: ${reasons}`)
-      else unexplained.add(role)
+      const sinceMs = unexplainedSince.get(role) ?? time.nowMs
+      if (reasons === undefined || causes.test(reasons) || !isAway(role)) unexplainedSince.delete(role)
+      else if (time.nowMs - sinceMs < reactionMs) unexplainedSince.set(role, sinceMs)
+      else judge.breaks('candour', `${role} has been away for over 10 s, and skein says only: ${reasons}`)
     }
   }
 }
