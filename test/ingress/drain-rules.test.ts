@@ -20,10 +20,28 @@ t.test('a drain waits for a connection by its kind, its silence and the outage',
   ] as const) {
     const drain = { drainMs, isOutage, elapsedMs }
     t.same(
-      [waitsFor(drain, carries, silentMs), closesStreams(drain)],
+      [waitsFor(drain, carries, { silentMs, exchangeMs: Infinity }), closesStreams(drain)],
       [waits, closes],
       JSON.stringify([drain, carries, silentMs]),
     )
+  }
+})
+
+t.test('in an outage pools and subscriptions get 3 s, and a transfer on a published port its whole time', async (t) => {
+  for (const [drainMs, isOutage, elapsedMs, carries, exchangeMs, waits] of [
+    [undefined, true, 2_999, 'tcp', 10, true],
+    [undefined, true, 3_000, 'tcp', 10, false],
+    [undefined, true, 3_000, 'tcp', 3_000, false],
+    [undefined, true, 29_999, 'tcp', 3_001, true],
+    [undefined, true, 2_999, 'session', Infinity, true],
+    [undefined, true, 3_000, 'session', Infinity, false],
+    [undefined, false, 29_999, 'session', 10, true],
+    [undefined, true, 29_999, 'http', 10, true],
+    [undefined, false, 29_999, 'tcp', 10, true],
+    [60_000, true, 59_999, 'tcp', 10, true],
+  ] as const) {
+    const drain = { drainMs, isOutage, elapsedMs }
+    t.equal(waitsFor(drain, carries, { silentMs: 5, exchangeMs }), waits, JSON.stringify([drain, carries, exchangeMs]))
   }
 })
 

@@ -24,7 +24,8 @@ const server = `
 require('http').createServer((request, response) => {
   if (request.url === '/events') return response.setHeader('Content-Type', 'text/event-stream; charset=utf-8').flushHeaders()
   response.flushHeaders()
-  request.pipe(response)
+  if (request.url === '/upload') request.resume().on('end', () => response.end('stored'))
+  else request.pipe(response)
 }).on('upgrade', (request, socket) => {
   socket.on('error', () => {}).write('HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: echo\\r\\n\\r\\n')
   socket.pipe(socket)
@@ -110,16 +111,27 @@ t.test('without another task, streams are closed, requests finish, and silent co
   await converged(a, 'alone')
 })
 
-t.test('a busy TCP connection keeps its time, also when its service is removed', async (t) => {
+t.test('a transfer on a TCP port keeps its time, also when its service is removed', async (t) => {
   const ways = await serve('busy')
-  const [busy, stream] = [await upgrade(ways.tcp(far)), await upgrade(ways.far)]
-  const beat = setInterval(() => busy.write('.'), 50)
+  const [upload, stream] = [send(ways.tcp(far), 'POST', '/upload'), await upgrade(ways.far)]
+  const beat = setInterval(() => upload.write('.'), 50)
   t.teardown(() => clearInterval(beat))
+  const [response] = await once(upload, 'response')
   await a.services.remove('busy')
   await closed([stream])
-  t.ok(await echoes(busy))
   clearInterval(beat)
-  await closed([busy])
+  upload.end()
+  t.equal(await text(response), 'stored')
+})
+
+t.test('a pool that keeps asking delays the only task of its service briefly', async (t) => {
+  const ways = await serve('pooled')
+  const pool = await Promise.all([near, far].map((node) => upgrade(ways.tcp(node))))
+  const beat = setInterval(() => pool.map((socket) => socket.write('.')), 50)
+  t.teardown(() => clearInterval(beat))
+  await a.services.restart('pooled')
+  await t.resolves(closed(pool))
+  await converged(a, 'pooled')
 })
 
 t.test('idle connections keep their time if another task serves, or if the service sets one', async (t) => {

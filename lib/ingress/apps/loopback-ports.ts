@@ -65,7 +65,7 @@ export class LoopbackPorts implements ProxyPart {
     const port =
       service && (typeof portName === 'number' ? portByNumber(service, 'tcp', portName) : portByName(service, portName))
     if (service === undefined || port === undefined) reset(client)
-    else forwardTcp(this.#context, client, destinationAt(service, port))
+    else forwardTcp(this.#context, client, { ...destinationAt(service, port), carries: 'session' })
   }
 
   async #serve(client: Socket): Promise<void> {

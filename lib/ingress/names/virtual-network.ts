@@ -115,7 +115,7 @@ export class VirtualNetwork implements NetworkView {
     const forward = async (client: Socket): Promise<void> => {
       const to = await destinationOf(client.remoteAddress, client.remotePort)
       if (to === undefined) reset(client)
-      else forwardTcp(context, client, to)
+      else forwardTcp(context, client, { ...to, carries: 'session' })
     }
     listener.on('error', () => context.counters.add('socket_errors'))
     if (!('send' in listener))

@@ -2,7 +2,7 @@
 import type { Passage, ProxyContext } from './context.js'
 import { closesStreams, type Drain, waitsFor } from './drain-rules.js'
 import type { LocalTask } from './local-tasks.js'
-import { silentMsOf } from './splice.js'
+import { activityOf } from './splice.js'
 
 /** A drain notices a connection that has fallen silent this much later at most. Each look visits all its connections. */
 const lookMs = 100
@@ -28,7 +28,7 @@ export class Drains {
       const isOutage = this.#stoppingSinceMs !== undefined || !this.#hasSubstitute(id, task)
       const drain = { drainMs: task.drainMs, isOutage, elapsedMs: performance.now() - beganMs }
       if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
-      if (!task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, silentMsOf(socket)))) return
+      if (!task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, activityOf(socket)))) return
       await task.open.emptied(lookMs)
     }
   }
@@ -75,7 +75,8 @@ export class Drains {
   /** The end of the proxy cuts a connection, which a stop signal does not. So silence counts only from the start of the stop. */
   #delaysNode(passage: Passage): boolean {
     const drain = this.#drainOf(passage)
-    return waitsFor(drain, passage.carries, Math.min(silentMsOf(passage.socket), drain.elapsedMs))
+    const { silentMs, exchangeMs } = activityOf(passage.socket)
+    return waitsFor(drain, passage.carries, { silentMs: Math.min(silentMs, drain.elapsedMs), exchangeMs })
   }
 
   #drainOf({ service }: Passage): Drain {

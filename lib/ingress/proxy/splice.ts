@@ -1,5 +1,6 @@
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import type { Activity } from './drain-rules.js'
 
 /** A connection that one side has closed is dropped after this long without traffic. Fully open connections may idle for ever. */
 const halfClosedIdleMs = 120_000
@@ -10,26 +11,37 @@ const traffic = new WeakMap<Duplex, Traffic>()
 interface Traffic {
   readonly ends: readonly Duplex[]
   atMs: number
+  /** The end that sent last, and the last two times at which the sender changed. */
+  sender: Duplex | undefined
+  turnAtMs: number
+  earlierTurnAtMs: number
 }
 
 /** Passes bytes both ways, with backpressure. An end passes as an end, and a failure as a reset. */
 export function splice(a: Duplex, b: Duplex): void {
-  const last = { ends: [a, b], atMs: performance.now() }
+  const last = { ends: [a, b], atMs: performance.now(), sender: undefined, turnAtMs: -Infinity, earlierTurnAtMs: -Infinity }
   traffic.set(a, last).set(b, last)
   forward(a, b, last)
   forward(b, a, last)
 }
 
-/** The time since a byte passed in either direction. 0 before the splice, and while bytes wait for a slow reader. */
-export function silentMsOf(stream: Duplex): number {
+/** A connection counts as a busy transfer before its splice, and while bytes wait for a slow reader. */
+export function activityOf(stream: Duplex): Activity {
   const last = traffic.get(stream)
-  return last === undefined || last.ends.some((end) => end.writableLength > 0) ? 0 : performance.now() - last.atMs
+  if (last === undefined || last.ends.some((end) => end.writableLength > 0)) return { silentMs: 0, exchangeMs: Infinity }
+  const nowMs = performance.now()
+  return { silentMs: nowMs - last.atMs, exchangeMs: nowMs - last.earlierTurnAtMs }
 }
 
 function forward(from: Duplex, to: Duplex, last: Traffic): void {
   const resume = (): Duplex => from.resume()
   from.on('data', (chunk: Buffer) => {
     last.atMs = performance.now()
+    if (last.sender !== from) {
+      last.sender = from
+      last.earlierTurnAtMs = last.turnAtMs
+      last.turnAtMs = last.atMs
+    }
     if (to.write(chunk)) return
     from.pause()
     to.once('drain', resume)

@@ -34,7 +34,7 @@ const nothing = Buffer.alloc(0)
 const readOpen = object({
   task: string,
   isLastResort: boolean,
-  carries: optional(oneOf('tcp', 'http')),
+  carries: optional(oneOf('tcp', 'session', 'http')),
   port: object({ protocol: oneOf('tcp', 'udp'), name: optional(string), target: optional(natural), isOnly: optional(boolean) }),
 })
 
