@@ -64,6 +64,7 @@ export type {
   Nodes,
   PayloadSpec,
   Progress,
+  ReplaceOptions,
   Secret,
   SecretSpec,
   Secrets,

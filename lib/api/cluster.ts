@@ -114,7 +114,12 @@ export function clusterOver(
         () => ({ type: 'removed', service }),
       )
     },
-    replace: (ref, spec, version, o) => changed(o, () => call('services.replace', { ref, spec, version }, o, waiting)),
+    replace: (ref, spec, version, o) =>
+      changed(o, () =>
+        call('services.replace', { ref, spec, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }) }, o, {
+          own: ['wait', 'takeFrom'],
+        }),
+      ),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
     async hold(ref, o) {

@@ -61,7 +61,15 @@ export interface ControlVerbs extends StateVerbs, LeaseVerbs, MachineVerbs, Imag
   'services.create': [{ readonly spec: ServiceSpec }, Service]
   'services.get': [{ readonly ref: string }, Service]
   'services.list': [{ readonly filter: Filter }, List<Service>]
-  'services.replace': [{ readonly ref: string; readonly spec: ServiceSpec; readonly version: Version }, Service]
+  'services.replace': [
+    {
+      readonly ref: string
+      readonly spec: ServiceSpec
+      readonly version: Version
+      readonly takeFrom?: readonly string[] | undefined
+    },
+    Service,
+  ]
   'services.scale': [{ readonly ref: string; readonly replicas: number }, Service]
   'services.restart': [{ readonly ref: string }, Service]
   'rollouts.rollback': [{ readonly ref: string; readonly to?: number }, Service]
@@ -309,7 +317,7 @@ const verbSchemas = {
   'services.create': v.strictObject({ spec }),
   'services.get': byRef,
   'services.list': v.strictObject({ filter }),
-  'services.replace': v.strictObject({ ref, spec, version: count }),
+  'services.replace': v.strictObject({ ref, spec, version: count, takeFrom: v.optional(v.array(ref)) }),
   'services.scale': v.strictObject({ ref, replicas: v.number() }),
   'services.restart': byRef,
   'services.remove': byRef,

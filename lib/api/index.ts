@@ -35,6 +35,7 @@ export type {
   Nodes,
   PayloadSpec,
   Progress,
+  ReplaceOptions,
   Secret,
   SecretSpec,
   Secrets,

@@ -63,6 +63,14 @@ export interface WaitingCall extends Call {
   readonly wait?: boolean
 }
 
+export interface ReplaceOptions extends WaitingCall {
+  /**
+   * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
+   * missing. It needs cluster level 5.
+   */
+  readonly takeFrom?: readonly string[]
+}
+
 /** `stale` is true if a manager without quorum answered. The items may then be out of date. */
 export interface List<T> {
   readonly items: readonly T[]
@@ -253,7 +261,7 @@ export interface Services extends ServiceRollouts {
   /** Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently. */
   update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
   /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
-  replace(ref: string, spec: ServiceSpec, version: Version, o?: WaitingCall): Promise<Service>
+  replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
   /** Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes. */
   scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
   /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */

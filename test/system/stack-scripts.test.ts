@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { eventually } from '../cluster/support.js'
-import { broken, deploy, files, good, services, skein, stack } from './script-support.js'
+import { broken, deploy, files, good, peer, services, skein, stack } from './script-support.js'
 
 await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
   await stack('deploy', 's', { a: good, b: good })
@@ -49,6 +49,27 @@ await t.test('nothing is pruned, and no route moves, before the successor works'
   t.equal((await stack('deploy', 'r', { blue: { ...good, ...route }, green: good })).code, 0)
   t.strictSame(await holders(), ['r_blue'])
   t.equal((await stack('deploy --detach', 'r', { green: { ...good, ...route }, blue: good })).code, 0)
+})
+
+await t.test('a route moves in one write, so no request finds it missing', async (t) => {
+  const route = { 'x-skein-routes': ['moving.test'] }
+  await stack('deploy', 'm', { blue: { ...good, ...route }, green: good })
+  await stack('deploy', 'm', { blue: good, green: { ...good, ...route } })
+  const [blue, green] = [await services.get('m_blue'), await services.get('m_green')]
+  const since = (await services.list()).version
+  const takeBack = (takeFrom: string[]) =>
+    services.replace('m_blue', { ...green.spec, name: 'm_blue' }, blue.version, { takeFrom })
+  await t.rejects(takeBack(['m_blue']), { code: 'ERR_SKEIN_PORT_IN_USE' }, 'only from the named services')
+  t.equal((await stack('deploy --prune', 'm', { next: { ...good, ...route } })).code, 0)
+  const next = await services.get('m_next')
+  const written = []
+  for await (const change of peer.watch({ kinds: ['service'], since })) {
+    if (change.type === 'removed') break
+    if (change.type === 'set') written.push(`${change.object.id} ${change.object.version}`)
+  }
+  const versionsOf = (id: string, all: string[]) => all.filter((each) => each.startsWith(id)).map((each) => each.split(' ')[1])
+  const [given] = versionsOf(green.id, written)
+  t.ok(given !== undefined && versionsOf(next.id, written).includes(given), written.join())
 })
 
 await t.test('a pruned service whose port the successor needs is stopped, and returns if the successor fails', async (t) => {

@@ -5,7 +5,7 @@
 import { goalAfter, type ServiceGoal } from '../../api/goals.js'
 import type { Service } from '../../api/types.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { type Claims, claimsOf, contest, excludes, yielding } from '../../compose/handover.js'
+import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { followAll, throwFirstFailure } from '../progress.js'
@@ -81,7 +81,8 @@ export class StackServices {
     if (late.length + blockers.length > 0) {
       await guarded(async () => {
         for (const service of this.#outcomes.services) this.#current.set(service.name, service)
-        // The removed services are not waited for here, because their ports and routes serve nobody until the next write.
+        await this.#takeOver([...blockers, ...late])
+        // The removed services are not waited for here, because a port or route that has not moved yet serves nobody meanwhile.
         await this.#remove(blockers, true)
         await this.#release(late)
         await this.#write(
@@ -135,6 +136,22 @@ export class StackServices {
       const step = this.#done[this.#plan.create.includes(change.spec) ? 'created' : 'updated']
       if (!step.includes(name)) step.push(name)
     }
+  }
+
+  /** Moves routes and ports without a gap. Below level 5, and between services that both give and take, two writes move them. */
+  async #takeOver(holders: readonly Service[]): Promise<void> {
+    const [cluster, { call }] = [await this.#session.cluster(), this.#session]
+    if (((await cluster.clusterStatus(call)).level ?? 1) < 5) return
+    const names = holders.map(({ name }) => name).filter((name) => this.#current.has(name))
+    for (const [name, { spec }] of this.#changes) {
+      const current = this.#current.get(name)
+      if (current === undefined || names.includes(name) || !this.#isIncomplete(name)) continue
+      const written = await cluster.services.replace(current.id, spec, current.version, { ...call, takeFrom: names })
+      this.#current.set(name, written)
+      this.#outcomes.add(written)
+      this.#complete.add(name)
+    }
+    for (const name of names) this.#current.set(name, await cluster.services.get(name, call))
   }
 
   /** Gives up routes and ports in a write of its own. A rollback of the service then does not ask for them back. */

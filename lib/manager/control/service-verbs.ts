@@ -5,6 +5,7 @@ import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Endpoint, List, Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
+import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
 import { scaledMode } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
@@ -46,7 +47,7 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       const found = [...view().services()].filter(({ spec }) => fits(spec, filter))
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))
     },
-    'services.replace': async ({ ref, spec: given, version }, head) => {
+    'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, head) => {
       await pauseIfLarge(given)
       const record = resolveService(view(), ref)
       checkName(record, given)
@@ -54,7 +55,7 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       await pauseIfLarge(spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([update, ...newDeploy(view(), record.id, spec), ...adopted], head)
+      await submit([...releases(view(), takeFrom, spec), update, ...newDeploy(view(), record.id, spec), ...adopted], head)
       return shown(record.id)
     },
     'services.restart': async ({ ref }, head) => {
@@ -84,6 +85,20 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       return list(announced.length > 0 ? announced : endpoints(resolveService(view(), ref).id).filter((each) => !each.announced))
     },
   }
+}
+
+/** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */
+function releases(view: View, holders: readonly string[], spec: ServiceSpec): readonly Op[] {
+  if (holders.length === 0) return []
+  if (levelOf(view.cluster) < 5)
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
+  const wanted = claimsOf(spec)
+  return [...new Set(holders.map((ref) => resolveService(view, ref)))].flatMap(
+    ({ id, spec: held, specVersion, version }): Op[] => {
+      const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
+      return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
+    },
+  )
 }
 
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { claimsOf, contest, excludes, yielding } from '../../lib/compose/handover.js'
+import { claimsOf, contest, excludes, yielding } from '../../lib/model/handover.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 

@@ -1,8 +1,8 @@
-/** Moves published ports and routes from one service of a stack to another. The store gives each to only one service. Pure. */
-import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from '../model/port.js'
-import { ingressClaims } from '../model/resolve-ports.js'
-import { resolveServiceSpec } from '../model/resolve-service.js'
-import type { ServiceSpec } from '../model/service.js'
+/** Moves published ports and routes from one service to another. The store gives each to only one service. Pure. */
+import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
+import { ingressClaims } from './resolve-ports.js'
+import { resolveServiceSpec } from './resolve-service.js'
+import type { ServiceSpec } from './service.js'
 
 /** What a service holds, or wants. */
 export interface Claims {
