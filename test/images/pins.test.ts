@@ -37,6 +37,7 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
   t.equal(choosePin('x', { type: 'missing', why: '' }, pulled, { image: `x@${digest}` }), undefined, 'the tag was deleted')
   t.same(choosePin('x', away, new Map(), {}, digest), { image: `x@${digest}` }, 'another service has the tag')
   t.equal(choosePin('x', away, new Map([['a', {}]])), undefined)
+  t.same(choosePin('x', away, pulled, { image: 'x' }, digest), { image: 'x' }, 'a pin would only restart what runs')
   const local = choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, b: {} })))
   t.same(local?.localImage?.ids, { a: 'i', b: '' })
   t.same(choosePin('x', undefined, new Map(Object.entries({ a: { id: 'i' }, c: {} })), local), local, 'nodes came and went')

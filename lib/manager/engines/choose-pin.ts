@@ -79,6 +79,8 @@ export function choosePin(
   if (!isHomemade(holdings)) {
     // An engine's copy of the tag may be older than what runs. An outage of the registry must not cause a downgrade.
     const isAway = registry === undefined || registry.type === 'unreachable'
+    // The tasks of a bare tag run the engines' copy already, and a pin would only replace them.
+    if (isAway && held.length > 0 && was.image === image && !isPinned(was)) return { image }
     const last = running ?? (registry === undefined || was.localImage?.name === image ? undefined : known)
     if (isAway && last !== undefined) return { image: `${image}@${last}` }
     if (running !== undefined)
