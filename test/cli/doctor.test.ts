@@ -3,7 +3,7 @@ import type { Node, NodeLoad } from '../../lib/api/types.js'
 import { type Check, type Facts, type Finding, findSafety, limits } from '../../lib/cli/doctor.js'
 import { lifetimes } from '../../lib/security/authority.js'
 import { renewalWindow } from '../../lib/security/renewal.js'
-import { epochMs, fakeNode, fakeState } from './fake-cluster.js'
+import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from './fake-cluster.js'
 import { type FakeWorld, fakeWorld, run } from './fake-world.js'
 
 const dayMs = 86_400_000
@@ -193,6 +193,25 @@ t.test('doctor prints a line for each check, and exits 0 when a manager may stop
 ✔ disks         at least 50 GiB free
 `,
   )
+})
+
+t.test('doctor names the services that lack tasks, with the reason, and still lets a manager stop', async (t) => {
+  const world = worldOf([m1, m2, m3])
+  world.state.services = [
+    fakeService('app', { desired: 2, running: 1 }),
+    fakeService('db', { running: 0 }),
+    fakeService('web', { running: 0, why: 'waits for app' }),
+    fakeService('well'),
+    fakeService('nightly', { running: 0, job: { state: 'scheduled', completed: 0 } }),
+  ]
+  world.state.tasks = [fakeTask('app', 1), fakeTask('app', 2, { away: true }), fakeTask('db', 1, { observed: 'preparing' })]
+  world.state.why = { text: 'db.1 waits for its data', history: [] }
+  t.equal(await run(world, 'doctor'), 0, world.err())
+  t.same(world.out().match(/^. services.*/gm), [
+    '○ services      db runs 0 of 1: db.1 waits for its data',
+    '○ services      web runs 0 of 1: waits for app',
+    '○ services      app runs 1 of 2: app.2 is on m1, which is down',
+  ])
 })
 
 t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away already', async (t) => {

@@ -186,6 +186,10 @@ t.test('why names the first broken step', async (t) => {
   t.match(await broken(http('deaf.test')), { step: 'port', text: /nobody listens.*\$PORT/ })
   t.equal((await get(far, http('deaf.test'))).status, 503)
   await a.services.remove('deaf')
+  const task = { command: ['sleep', '600'] }
+  await a.services.create({ name: 'late', task, dependsOn: [{ service: 'absent' }], routes: [{ host: 'late.test' }] })
+  t.match(await broken(http('late.test')), { step: 'healthy task', text: /absent/ }, 'scaling would not help')
+  await a.services.remove('late')
 })
 
 t.test('an update moves a keep-alive client, and waits for the open request', async (t) => {

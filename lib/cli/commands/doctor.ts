@@ -6,6 +6,7 @@ import { uncheckedHost } from '../../drivers/engine-store.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type Finding, findSafety } from '../doctor.js'
 import { findHosts } from '../doctor-hosts.js'
+import { findServices } from '../doctor-services.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable, type Tone } from '../print.js'
 import type { Session } from '../session.js'
@@ -28,17 +29,18 @@ async function examine(session: Session, ref: string | undefined): Promise<ExitC
   const { call, output, world } = session
   const cluster = await session.cluster()
   // Run the calls concurrently: without a leader, each of them waits for an election.
-  const [next, { items, stale }, authority] = await Promise.all([
+  const [next, { items, stale }, authority, services] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
+    findServices(cluster, call),
   ])
   const hosts = findHosts(await hostReports(session, next === undefined ? items : [next], stale, next?.id))
   // Ask for the status last. It never waits, and counts the managers that are reachable by now.
   const status = await cluster.clusterStatus(call)
   const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
   const nowMs = world.clock.wallMs()
-  const findings = [...findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs }), ...hosts]
+  const findings = [...findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs }), ...hosts, ...services]
   const safe = findings.every(({ state }) => state !== 'stop')
   output.value({ safe, findings }, linesOf(findings), safe ? 'safe' : 'unsafe')
   return safe ? exitCodes.done : exitCodes.failed

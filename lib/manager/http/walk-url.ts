@@ -10,6 +10,7 @@ import type { Task } from '../../model/task.js'
 import { taskId } from '../../model/task.js'
 import { allRoutes, type OwnedRoute, pemOf } from '../../store/http-routes.js'
 import type { View } from '../../store/view.js'
+import { presentMode } from '../control/present-mode.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
 import { listProblems, type NodeAnswer, type Proxies } from './proxies.js'
 
@@ -138,7 +139,7 @@ async function walkTasks({ view, proxies, explain }: WalkWorld, { service, port 
   })
   if (healthy.length === 0) {
     const latest = tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
-    const why = latest === undefined ? 'it has no tasks; scale it up' : await explain(latest)
+    const why = latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
     return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))

@@ -10,7 +10,7 @@ import type {
 } from '../../api/join.js'
 import type { ManagerAddress } from '../../api/session.js'
 import type { CertificateAuthority } from '../../api/types.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { below, type Random } from '../../base/random.js'
 import type { Access, NodeCertificate } from '../../model/access.js'
 import { type Cluster, isRefused, refusedNodes } from '../../model/cluster.js'
@@ -95,7 +95,7 @@ export class JoinServer implements JoinApi {
     } catch (error) {
       // An earlier attempt by the same node committed while this attempt was in progress.
       if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
-      throw error
+      throw withWayToName(error, this.#world.store.view().nodeByName(request.name), id)
     }
     const record = this.#node(id)
     return {
@@ -394,4 +394,12 @@ function checkProof(
   if (checkPossession({ purpose, id, publicKey, binding }, proof)) return
   const words = `join.${purpose}: the proof that this key is the caller’s does not hold for this link`
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'newcomer', verb: `join.${purpose}` })
+}
+
+/** A host that was installed anew finds its name taken by its own earlier node. */
+function withWayToName(error: unknown, holder: Node | undefined, id: string): unknown {
+  if (holder === undefined || holder.id === id || !isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) return error
+  const command = `skein node rm ${holder.state === 'down' ? '' : '--force '}${holder.name}`
+  const words = `${error.message}. If this host was installed anew, run \`${command}\` on a manager, and start this peer again`
+  return new SkeinError(error.code, words, error.detail)
 }

@@ -147,6 +147,8 @@ t.test('a node and its key are recorded in one command, and a record without a k
   t.match(await server.join(request, binding), { role: 'manager', raftId: answer.raftId }, 'a repeated join is idempotent')
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /belongs to another key/ }
   await t.rejects(server.join(...(await ask('newmanager01', 'worker', 'thief'))), taken)
+  const reinstalled = { code: taken.code, message: /installed anew, run `skein node rm --force m2`/ }
+  await t.rejects(server.join(...(await ask('newmanager02', 'manager', 'm2'))), reinstalled)
   const half = {
     id: 'halfmanager1',
     role: 'manager',

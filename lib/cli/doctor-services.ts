@@ -1,0 +1,46 @@
+/** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
+import type { Call, Cluster, Service, Task } from '../api/types.js'
+import { isSkeinError } from '../base/errors.js'
+import { type Finding, listOf } from './doctor.js'
+
+/** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
+const explainedMax = 5
+
+export async function findServices(cluster: Pick<Cluster, 'services' | 'tasks'>, call: Call): Promise<readonly Finding[]> {
+  const services = (await cluster.services.list({}, call)).items.filter(({ job }) => job === undefined)
+  const short = services.filter(({ running, desired }) => running < desired).sort((a, b) => a.running - b.running)
+  const explained = short.slice(0, explainedMax).map(async (service) => {
+    const { name, running, desired } = service
+    const reason = service.why ?? (await explain(cluster, service, call))
+    return warning(`${name} runs ${running} of ${desired}`, reason ?? `see skein service ps ${name}`)
+  })
+  const others = short.slice(explainedMax).map(({ name }) => name)
+  const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, 'see skein service ls')]
+  return [...(await Promise.all(explained)), ...rest]
+}
+
+async function explain({ tasks }: Pick<Cluster, 'tasks'>, { id }: Service, call: Call): Promise<string | undefined> {
+  try {
+    const task = firstMissing((await tasks.list({ service: id }, call)).items)
+    if (task === undefined) return undefined
+    return task.away && task.observed === 'running'
+      ? `${task.name} is on ${task.nodeName}, which is down`
+      : (await tasks.why(task.id, call)).text
+  } catch (error) {
+    // The task or its service has been removed since the list was made.
+    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+    throw error
+  }
+}
+
+/** The newest task of the first slot in which nothing runs. `tasks` are sorted by slot, newest first. */
+function firstMissing(tasks: readonly Task[]): Task | undefined {
+  const served = new Set(
+    tasks.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away).map(({ slot }) => slot),
+  )
+  return tasks.find(({ slot }) => !served.has(slot))
+}
+
+function warning(text: string, remedy: string): Finding {
+  return { check: 'services', state: 'watch', text, remedy }
+}
