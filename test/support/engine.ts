@@ -19,7 +19,7 @@ import type Dockerode from 'dockerode'
 import { isolate, labAddress, labObstacle } from './lab.js'
 
 /** An engine runs several short Go programs for each container. These settings save a quarter of their processor time. */
-const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
+export const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
 
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {

@@ -5,7 +5,8 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { enterLab, eventually } from '../support/engine.js'
 import { cliOf, containersOf, runIn } from '../support/engine-cli.js'
-import { accounts, UnitRunner } from '../support/unit-runner.js'
+import { accounts } from '../support/unit-file.js'
+import { UnitRunner } from '../support/unit-runner.js'
 
 const lab = await enterLab()
 t.setTimeout(600_000)
@@ -55,7 +56,7 @@ t.test('under the unit for containers', async (t) => {
   t.teardown(() => unit.stop())
 
   await t.test('containers, names, secrets and port 80 work', async (t) => {
-    t.ok(unit.words('After').includes('docker.service'))
+    t.ok(unit.file.words('After').includes('docker.service'))
     t.match(await skein('doctor --host'), { code: 0 })
     writeFileSync(`${dir}/secret`, 'hello')
     const web = { image: 'busybox', command: 'httpd -f -h /run/secrets', stop_signal: 'SIGKILL', secrets: ['word'] }
