@@ -1,7 +1,7 @@
 // Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
 // `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
-// `--engine DIR` also runs the tests of images, builds and names with the `dockerd` in DIR. See scripts/unpack-engine.sh.
+// `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util'
 import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
-import { isInSuite, kindOf, longest, onEachEngine, suites } from './test/suites.mjs'
+import { isInSuite, kindOf, longest, onEachEngine, solitary, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -63,7 +63,8 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
       : inOrder(testFiles()).filter((file) => isInSuite(values.suite, nameOf(file)))
   const pure = files.filter((file) => isInSuite('quick', nameOf(file)))
   const batches = asked.length > 0 ? pure.map((file) => [file]) : byFolder(pure)
-  const alone = files.filter((file) => !pure.includes(file)).map((file) => [file])
+  const last = files.filter((file) => solitary.includes(nameOf(file)))
+  const alone = files.filter((file) => !pure.includes(file) && !last.includes(file)).map((file) => [file])
   const jobs = [...alone, ...batches].map((batch) => testJob(batch))
   // The longest check is as long as a long file of tests.
   if (asked.length === 0)
@@ -77,6 +78,8 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
   const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
   jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
   await runInLanes(jobs, processors, ending.signal)
+  for (const file of last)
+    if (!ending.signal.aborted) await testJob([file], undefined, values.engine && resolve(values.engine)).run()
   const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
   console.log(
     `${files.length} test files in ${secondsSince(startedAt)} s; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`,
@@ -137,14 +140,16 @@ function topFolder(file) {
 function testJob(files, other, engine) {
   const [file] = files
   const isBatch = files.length > 1
+  const isSolitary = solitary.includes(nameOf(file))
   const paths = files.map((each) => join(tests, each))
-  const name = `${engine === undefined ? '' : 'second engine: '}${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
+  const name = `${engine === undefined || isSolitary ? '' : 'second engine: '}${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
   const run = async () => {
     const node = other === undefined ? process.execPath : await other.program
     if (node === undefined) return
     const startedAt = performance.now()
     const { passed, failed, skipped, words } = await runTapFile(name, isBatch ? 'scripts/test/batch.mjs' : paths[0], {
       node,
+      ...(isSolitary && { limitMs: 600_000 }),
       args: isBatch || other !== undefined ? [`${topFolder(file)}-${other?.version ?? 'own'}`] : [],
       variables: { SKEIN_TEST_FILES: paths.join(delimiter), ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }) },
     })

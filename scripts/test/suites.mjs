@@ -12,6 +12,7 @@ const waiting = [
   'chaos/',
   'cli/',
   'cluster/',
+  'drill/drill',
   'drivers/',
   'examples/',
   'overlay/namespaces',
@@ -100,6 +101,9 @@ export const onEachEngine = [
   'system/names-containers',
   'system/names-hosts',
 ]
+
+/** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
+export const solitary = ['drill/drill']
 
 export const suites = ['all', 'quick', ...Object.keys(separate)]
 

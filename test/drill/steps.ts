@@ -7,7 +7,7 @@
 export const hostNames = ['h1', 'h2', 'h3'] as const
 export type HostName = (typeof hostNames)[number]
 
-/** `db` and `cache` are the hosts with that service's data. A role is looked up when its action begins. */
+/** `db` and `cache` are the hosts with that service's data. A role is looked up when its step begins. */
 export const targets = [...hostNames, 'leader', 'db', 'cache'] as const
 export type Target = (typeof targets)[number]
 

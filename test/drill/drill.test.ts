@@ -1,0 +1,23 @@
+/** Plays the fixed list of `ci.steps` on three real hosts. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { drillObstacle } from './real.js'
+import { projectDir } from './site/software.js'
+
+const dockerd = process.env.SKEIN_TEST_DOCKERD
+const skip = drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm test -- --engine DIR')
+const timeout = 580_000
+t.setTimeout(timeout)
+
+t.test('the shop keeps its five promises through the fixed steps', { skip, timeout }, async (t) => {
+  const main = fileURLToPath(new URL('main.js', import.meta.url))
+  const flags = ['--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
+  const drill = spawn(process.execPath, [main, ...flags])
+  const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
+  t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })
+  t.ok(/all promises held: 5 steps/.test(story))
+})

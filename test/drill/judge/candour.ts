@@ -1,0 +1,28 @@
+/** The promise of candour: asks `status`, `doctor` and `why`, and looks for the cause of a gap in what they complain of. */
+import type { Host } from '../site/host.js'
+import { type Door, shopHost } from './clients.js'
+import type { Disturbance, Errand } from './gaps.js'
+
+export const candourMs = 10_000
+
+/** What an operator asks about a failing errand, in order. `doctor` is last, because it starts containers on every host. */
+export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {
+  const store = { order: [['why', 'tcp://db.shop:5432']], cart: [['why', 'tcp://cache.shop:6379']], page: [], socket: [] }
+  return [['why', `http://${shopHost}/api/version`, '--address', door.address], ...store[errand], ['status'], ['doctor']]
+}
+
+/** The lines of a command that report a problem. */
+export async function complaintsOf(desk: Host, words: readonly string[]): Promise<readonly string[]> {
+  const { stdout, stderr } = await desk.run(['skein', ...words, '--wide', '--timeout', '20s'])
+  const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
+  return lines.filter((line) => line.trim() !== '' && !line.includes('not checked'))
+}
+
+/** Whether a complaint names a disturbed host, a service that the errand needs, or the lack of a quorum. Pure. */
+export function namesCause(complaints: readonly string[], errand: Errand, disturbances: readonly Disturbance[]): boolean {
+  const hosts = disturbances.flatMap(({ host }) => host ?? [])
+  const services = ['app', 'api', 'web', 'front', ...(errand === 'order' ? ['db'] : []), ...(errand === 'cart' ? ['cache'] : [])]
+  const causes = [...hosts, ...services.map((service) => `shop_${service}`), 'no quorum', '[01] of 3 managers']
+  const pattern = new RegExp(`\\b(${causes.join('|')})\\b`)
+  return complaints.some((line) => pattern.test(line))
+}

@@ -1,0 +1,143 @@
+/** The shop's customers. Each does one errand through one host, over a kept connection, and never tries a request twice. */
+import { once } from 'node:events'
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { text as readText } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { WebSocket } from 'ws'
+import type { HostName } from '../steps.js'
+import { BrokenPromise } from '../story.js'
+import type { Errand, Failure } from './gaps.js'
+import type { Ledger } from './ledger.js'
+
+export const shopHost = 'shop.test'
+
+/** Longer than the 5 s for which a proxy waits for a task, so that the proxy's own answer is seen. */
+const patienceMs = 6_000
+/** Twelve clients at this pace leave two cores enough time for three hosts. */
+const pauseMs = 250
+
+const visitMs = 3_000
+
+export interface Door {
+  readonly name: HostName
+  readonly address: string
+}
+
+export interface Witness {
+  readonly ledgers: Readonly<Record<'order' | 'cart', Ledger>>
+  /** Whether a WebSocket stays open for ever, or is replaced after a few seconds. */
+  holdsSockets(): boolean
+  failed(failure: Failure): void
+  recovered(last: Failure): void
+}
+
+export class Client {
+  readonly door: Door
+  readonly errand: Errand
+  /** Undefined once a later request has succeeded. */
+  failure: Failure | undefined
+  /** The start of the first success after the last failure. */
+  wellSinceMs = Infinity
+  successes = 0
+  readonly #witness: Witness
+  readonly #agent = new Agent({ keepAlive: true })
+  #socket: WebSocket | undefined
+  #socketSinceMs = 0
+
+  constructor(door: Door, errand: Errand, witness: Witness) {
+    this.door = door
+    this.errand = errand
+    this.#witness = witness
+  }
+
+  /** Rejects if a promise breaks. */
+  async run(signal: AbortSignal): Promise<void> {
+    for (; !signal.aborted; await sleep(pauseMs)) {
+      const startMs = performance.now()
+      try {
+        await this.#doErrand()
+      } catch (error) {
+        if (error instanceof BrokenPromise) throw error
+        this.#fail(startMs, error as Error)
+        continue
+      }
+      if (this.failure !== undefined) this.#witness.recovered(this.failure)
+      this.failure = undefined
+      this.wellSinceMs = Math.min(this.wellSinceMs, startMs)
+      this.successes++
+    }
+    this.#agent.destroy()
+    this.#socket?.terminate()
+  }
+
+  #fail(startMs: number, { name, message }: Error): void {
+    const text = name === 'AbortError' ? 'no answer' : message
+    const gapStartMs = this.failure?.gapStartMs ?? startMs
+    this.failure = { door: this.door.name, errand: this.errand, startMs, endMs: performance.now(), gapStartMs, text }
+    this.wellSinceMs = Infinity
+    this.#witness.failed(this.failure)
+  }
+
+  async #doErrand(): Promise<void> {
+    const { errand } = this
+    if (errand === 'socket') return await this.#ping()
+    if (errand === 'page') return expect(200, await ask(this.door, 'GET', '/api/version', this.#agent))
+    const ledger = this.#witness.ledgers[errand]
+    const id = ledger.nextId()
+    expect(201, await ask(this.door, 'PUT', `/api/${errand}s/${id}`, this.#agent))
+    ledger.acknowledge(id)
+    const old = ledger.sample()
+    if (old === undefined) return
+    const answer = await ask(this.door, 'GET', `/api/${errand}s/${old}`, this.#agent)
+    // The proxy also answers 404, for a host without a route, but not in JSON.
+    if (answer.status !== 404 || !answer.body.startsWith('{')) expect(200, answer)
+    else if (ledger.owes(old))
+      throw new BrokenPromise('data', `the ${errand} ${old} was acknowledged, and the shop no longer has it`)
+  }
+
+  /** A closed WebSocket is no failure if a new one opens at once, as every deploy closes them. */
+  async #ping(): Promise<void> {
+    const signal = AbortSignal.timeout(patienceMs)
+    if (!this.#witness.holdsSockets() && performance.now() - this.#socketSinceMs > visitMs) this.#socket?.close()
+    try {
+      if (this.#socket?.readyState !== WebSocket.OPEN) {
+        this.#socket = new WebSocket(`ws://${this.door.address}/api/live`, { headers: { host: shopHost } })
+        this.#socketSinceMs = performance.now()
+        this.#socket.on('error', () => undefined)
+        await once(this.#socket, 'open', { signal })
+      }
+      const socket = this.#socket
+      await new Promise<void>((resolve, reject) => {
+        const end = (): void => {
+          socket.off('pong', end).off('close', end)
+          resolve()
+        }
+        socket.on('pong', end).on('close', end).ping()
+        signal.addEventListener('abort', () => reject(new Error('no answer')))
+      })
+    } catch (error) {
+      this.#socket?.terminate()
+      throw error
+    }
+  }
+}
+
+export interface Answer {
+  readonly status: number
+  readonly body: string
+}
+
+export async function ask({ address }: Door, method: 'GET' | 'PUT', path: string, agent: Agent | false = false): Promise<Answer> {
+  const headers = { host: shopHost, 'content-type': 'application/json' }
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request({ host: address, method, path, headers, agent, signal: AbortSignal.timeout(patienceMs) }, resolve)
+      .on('error', reject)
+      .end(method === 'PUT' ? '{"item":"wool"}' : undefined)
+  })
+  return { status: response.statusCode ?? 0, body: await readText(response) }
+}
+
+function expect(status: number, answer: Answer): void {
+  const words = answer.body.replace(/<[^>]*>|\s+/g, ' ').replace(/ +/g, ' ')
+  if (answer.status !== status) throw new Error(`${answer.status} ${words.trim().slice(0, 120)}`)
+}

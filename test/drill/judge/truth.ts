@@ -1,0 +1,51 @@
+/** The promise of truth: compares what runs and answers with what the operator asked for. */
+import { createHash } from 'node:crypto'
+import type { Shop } from '../operator/shop.js'
+import type { Host } from '../site/host.js'
+import { ask } from './clients.js'
+import { exec, nameOf, type Placed, runningOn } from './containers.js'
+
+/** The first difference between the whole site and `shop`, or undefined. */
+export async function findDifference(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
+  const running = await runningOn(hosts)
+  for (const [service, replicas] of Object.entries(replicasOf(shop))) {
+    const count = running.filter((each) => each.service === service).length
+    if (count !== replicas) return `${service} has ${count} containers, not ${replicas}`
+  }
+  return (await findStranger(shop, running)) ?? (await findWrongDoor(shop, hosts))
+}
+
+/**
+ * The first container that `shop` does not describe, or undefined. A fault may take a container away at any moment, so
+ * missing and silent containers are no difference.
+ */
+export async function findStranger(shop: Shop, running: readonly Placed[]): Promise<string | undefined> {
+  for (const container of running) {
+    const { service, labels } = container
+    if (service === 'report' || service.endsWith('-pre-deploy')) continue
+    if (!(service in replicasOf(shop))) return `${nameOf(container)} still runs`
+    if (service === 'db' && labels['shop.setting'] !== String(shop.dbSetting)) return `${nameOf(container)} has the old setting`
+    if (service !== shop.names.app) continue
+    if (labels['shop.label'] !== shop.app.label) return `${nameOf(container)} has the label ${labels['shop.label']}`
+    const answer = await exec(container, 'wget', '-qO-', 'http://127.0.0.1:3000/api/version')
+    if (answer !== undefined && !isFrom(shop, answer)) return `${nameOf(container)} answers ${answer}`
+  }
+  return undefined
+}
+
+async function findWrongDoor(shop: Shop, hosts: readonly Host[]): Promise<string | undefined> {
+  for (const host of hosts) {
+    const { status, body } = await ask(host, 'GET', '/api/version').catch((error: Error) => ({ status: 0, body: error.message }))
+    if (status !== 200 || !isFrom(shop, body)) return `${host.name} answers ${status} ${body.slice(0, 120)}`
+  }
+  return undefined
+}
+
+function replicasOf({ names, replicas }: Shop): Readonly<Record<string, number>> {
+  return { db: 1, cache: 1, [names.app]: replicas, [names.web]: 2 }
+}
+
+function isFrom({ app }: Shop, answer: string): boolean {
+  const { version, key } = JSON.parse(answer) as { version: string; key: string }
+  return version === app.release && createHash('sha256').update(app.key).digest('hex').startsWith(key)
+}

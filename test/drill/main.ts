@@ -1,0 +1,35 @@
+/** `npm run drill`. Exits 0 if all promises held, 1 if not, and 2 if the drill cannot be played as asked. */
+import { existsSync } from 'node:fs'
+import { type DrillArguments, readArguments, usage } from './arguments.js'
+import { drillObstacle, playReal } from './real.js'
+import { previousArchive } from './site/software.js'
+
+const asked = readOrExit()
+const obstacle = drillObstacle() ?? upgradeObstacle(asked)
+if (obstacle !== undefined) refuse(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
+// The end of this process ends the lab, and with it every process of the hosts.
+process.exit((await playReal(asked)) ? 0 : 1)
+
+function readOrExit(): DrillArguments {
+  if (process.argv.includes('--help')) {
+    console.log(usage)
+    process.exit(0)
+  }
+  try {
+    // npm changes the directory, and says where it was called.
+    return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.', Math.floor(Math.random() * 1e6))
+  } catch (error) {
+    return refuse(`${(error as Error).message}\n${usage}`)
+  }
+}
+
+function upgradeObstacle({ steps }: DrillArguments): string | undefined {
+  return steps?.[0]?.action.kind === 'upgrade' && !existsSync(previousArchive)
+    ? `the upgrade needs ${previousArchive}`
+    : undefined
+}
+
+function refuse(words: string): never {
+  console.error(words)
+  process.exit(2)
+}

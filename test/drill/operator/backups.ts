@@ -1,0 +1,25 @@
+/** Takes the cluster's backup and the database's dump off the hosts. A failed attempt leaves the earlier copy. */
+import { readFileSync } from 'node:fs'
+import type { Output } from '../site/boot.js'
+import { BrokenPromise } from '../story.js'
+import type { Operator } from './operator.js'
+
+export const backupFile = '/srv/shop.backup'
+export const withPassphrase = { env: { SKEIN_PASSPHRASE: 'a bad year' } }
+
+export async function saveCluster(operator: Operator): Promise<Output> {
+  const { shop, earlierApps, desk } = operator
+  const output = await operator.skein(['backup', backupFile], withPassphrase)
+  if (output.code === 0) operator.backup = { bytes: readFileSync(desk.pathOf(backupFile)), shop, earlierApps: [...earlierApps] }
+  return output
+}
+
+export async function saveDatabase(operator: Operator): Promise<Output> {
+  const ledger = operator.judge.data.ledgers.order
+  const [orders, wasLost] = [ledger.ids, ledger.isLost]
+  const output = await operator.skein(['task', 'exec', 'shop_db', '--', 'pg_dump', '-U', 'shop', '--clean', '--if-exists'])
+  if (output.code !== 0 || wasLost || ledger.isLost) return output
+  if (!output.stdout.includes('dump complete')) throw new BrokenPromise('truth', 'the dump exited 0, but its end is missing')
+  operator.dump = { sql: output.stdout, orders }
+  return output
+}

@@ -1,0 +1,155 @@
+/** Plays what the operator asks of skein, and holds each exit code against what runs. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { runningOn } from '../judge/containers.js'
+import { findDifference, findStranger } from '../judge/truth.js'
+import type { Output } from '../site/boot.js'
+import type { Host } from '../site/host.js'
+import type { Change, Target } from '../steps.js'
+import { BrokenPromise } from '../story.js'
+import { saveCluster, saveDatabase } from './backups.js'
+import type { Operator } from './operator.js'
+import type { Shop } from './shop.js'
+
+/** What a change needs to know of its step. */
+export interface Scene {
+  /** A fault overlaps the change. It may make a command fail, but never lie. */
+  readonly isTroubled: boolean
+  /** The hosts that no fault of the step touches. */
+  readonly quietHosts: readonly Host[]
+  hostOf(target: Target): Host
+}
+
+/** What is left to do once the cluster is whole again. */
+export type FollowUp = (() => Promise<unknown>) | undefined
+
+export async function playChange(operator: Operator, change: Change, scene: Scene): Promise<FollowUp> {
+  const { shop } = operator
+  const edit = operator.nextEdit()
+  switch (change.kind) {
+    case 'deploy': {
+      const next = { ...shop, app: await operator.release(change.version) }
+      const isGood = change.version === 'good' || change.version === 'slow'
+      return isGood ? deployGood(operator, next, scene) : deployBad(operator, next, scene)
+    }
+    case 'change-secret':
+      return deployGood(operator, { ...shop, app: { ...shop.app, key: `key-${edit}` } }, scene)
+    case 'change-label':
+      return deployGood(operator, { ...shop, app: { ...shop.app, label: `label-${edit}` } }, scene)
+    case 'update-db':
+      return updateDatabase(operator, { ...shop, dbSetting: edit }, scene)
+    case 'rename':
+      return rename(operator, change, scene)
+    case 'rollback':
+      return rollBack(operator, scene)
+    case 'pause':
+      return pause(operator, change.seconds, scene)
+    case 'scale': {
+      const output = await operator.skein(['service', 'scale', `shop_${shop.names.app}=${change.replicas}`])
+      return conclude(operator, { ...shop, replicas: change.replicas }, output, scene)
+    }
+    case 'drain':
+      return drain(operator, scene.hostOf(change.host), change.seconds, scene)
+    case 'run-job':
+      return runJob(operator, scene)
+    case 'backup':
+      for (const save of [saveCluster, saveDatabase]) expectSuccess(await save(operator), scene)
+      return undefined
+  }
+}
+
+export async function deployGood(operator: Operator, next: Shop, scene: Scene, ...flags: readonly string[]): Promise<FollowUp> {
+  return conclude(operator, next, await operator.deploy(next, ...flags), scene)
+}
+
+/** Judges a command that should have led to `next`. If a fault made it fail, the operator deploys `next` afterwards. */
+async function conclude(operator: Operator, next: Shop, output: Output, scene: Scene): Promise<FollowUp> {
+  operator.adopt(next)
+  expectSuccess(output, scene)
+  if (output.code !== 0) return deployAgain(operator)
+  const { quietHosts, isTroubled } = scene
+  const difference = await (isTroubled ? findStranger(next, await runningOn(quietHosts)) : findDifference(next, quietHosts))
+  if (difference !== undefined) throw new BrokenPromise('truth', `the command exited 0, but ${difference}`)
+  return undefined
+}
+
+function deployAgain(operator: Operator): FollowUp {
+  return async () => {
+    const output = await operator.deploy(operator.shop, '--prune')
+    if (output.code !== 0) throw new BrokenPromise('rest', `all is repaired, and a deploy of the good files exits ${output.code}`)
+  }
+}
+
+function expectSuccess({ code }: Output, { isTroubled }: Scene): void {
+  if (code !== 0 && !isTroubled) throw new BrokenPromise('truth', `a sound command exited ${code}, and no fault explains it`)
+}
+
+async function deployBad(operator: Operator, next: Shop, scene: Scene, ...flags: readonly string[]): Promise<FollowUp> {
+  const { code } = await operator.deploy(next, ...flags)
+  if (code === 0) throw new BrokenPromise('truth', 'the deploy of a version that cannot work exited 0')
+  const isRenamed = next.names !== operator.shop.names
+  if (code !== 3 && !isRenamed && !scene.isTroubled) throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
+  // Exit code 3 says that the rollback is done, so the operator does nothing more.
+  return code === 3 && !isRenamed ? undefined : deployAgain(operator)
+}
+
+async function updateDatabase(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
+  const repaired = operator.judge.disturb('database')
+  const followUp = await deployGood(operator, next, scene)
+  if (followUp !== undefined) return () => followUp().then(repaired)
+  repaired()
+  return undefined
+}
+
+async function rename(operator: Operator, { service, version }: Change & { kind: 'rename' }, scene: Scene): Promise<FollowUp> {
+  const { shop } = operator
+  const { app, web } = shop.names
+  const next: Shop =
+    service === 'app'
+      ? { ...shop, names: { web, app: app === 'app' ? 'api' : 'app' }, app: await operator.release(version) }
+      : { ...shop, names: { app, web: web === 'web' ? 'front' : 'web' }, isWebBroken: version === 'crashing' }
+  return version === 'good' ? deployGood(operator, next, scene, '--prune') : deployBad(operator, next, scene, '--prune')
+}
+
+async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
+  const { shop, earlierApps } = operator
+  const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`])
+  // There is no earlier version, or an automatic rollback was the last change. Nothing may change then.
+  if (output.code === 1 && !scene.isTroubled) return undefined
+  if (output.code !== 0) return conclude(operator, shop, output, scene)
+  return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
+}
+
+async function pause(operator: Operator, seconds: number, scene: Scene): Promise<FollowUp> {
+  const next = { ...operator.shop, app: await operator.release('good') }
+  const service = `shop_${next.names.app}`
+  let output = await operator.deploy(next, '--detach')
+  // The first new task has started by then, and the last has not.
+  await sleep(3_000)
+  if (output.code === 0) output = await operator.skein(['rollout', 'pause', service])
+  await sleep(seconds * 1_000)
+  if (output.code === 0) output = await operator.skein(['rollout', 'resume', service])
+  return conclude(operator, next, output, scene)
+}
+
+async function drain(operator: Operator, host: Host, seconds: number, scene: Scene): Promise<FollowUp> {
+  const repaired = operator.judge.disturb('drain', host.name)
+  const output = await operator.skein(['node', 'drain', host.name])
+  expectSuccess(output, scene)
+  const [left] = output.code === 0 && scene.quietHosts.includes(host) ? await runningOn([host]) : []
+  if (left !== undefined) throw new BrokenPromise('truth', `the drain exited 0, but ${left.service} still runs on ${host.name}`)
+  await sleep(seconds * 1_000)
+  await operator.insist(['node', 'activate', host.name])
+  repaired()
+  return undefined
+}
+
+async function runJob(operator: Operator, scene: Scene): Promise<FollowUp> {
+  const { data } = operator.judge
+  const before = await data.countReports()
+  const output = await operator.skein(['job', 'run', 'shop_report'])
+  expectSuccess(output, scene)
+  const after = await data.countReports()
+  if (output.code === 0 && before !== undefined && after === before)
+    throw new BrokenPromise('truth', 'the run exited 0, but wrote no report')
+  return undefined
+}

@@ -1,0 +1,97 @@
+/** Plays what happens to the machines, and its repair. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Host } from '../site/host.js'
+import type { Fault } from '../steps.js'
+import type { Scene } from './changes.js'
+import type { Operator } from './operator.js'
+import { rejoin, replaceData } from './remedies.js'
+
+/** A host is switched and restarted by one fault at a time. Its cable and its disk can fail during any of them. */
+const turns = new WeakMap<Host, Promise<unknown>>()
+
+export async function playFault(operator: Operator, fault: Fault, scene: Scene): Promise<void> {
+  const { judge, site, story } = operator
+  const outage = (): Promise<void> => sleep(('seconds' in fault ? fault.seconds : 0) * 1_000)
+  if (fault.kind === 'registry-away') {
+    const repaired = judge.disturb('registry')
+    await site.withoutRegistry(outage())
+    story.tell('  the registry is back')
+    return repaired()
+  }
+  const host = scene.hostOf(fault.host)
+  const play = async (): Promise<void> => {
+    if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks === 'keep-tasks')
+    const repaired = judge.disturb('host', host.name)
+    story.tell(`  ${host.name}: ${fault.kind}`)
+    await damageAndRepair(operator, fault.kind, host, outage)
+    story.tell(`  ${host.name} is repaired`)
+    repaired()
+  }
+  if (fault.kind === 'cut-cable' || fault.kind === 'fill-disk') return await play()
+  const turn = (turns.get(host) ?? Promise.resolve()).then(play)
+  turns.set(host, turn)
+  await turn
+}
+
+type Loss = Exclude<Fault['kind'], 'registry-away' | 'restart-peer'>
+
+async function damageAndRepair(operator: Operator, kind: Loss, host: Host, outage: () => Promise<void>): Promise<void> {
+  switch (kind) {
+    case 'restart-engine':
+      await host.stopEngine()
+      return await host.startEngine()
+    case 'reboot':
+      await host.peer.stop()
+      await host.stopEngine()
+      return await powerCycle(host, outage)
+    case 'power-cut':
+      return await powerCycle(host, outage)
+    case 'cut-cable':
+      host.cutCable()
+      await outage()
+      return host.mendCable()
+    case 'fill-disk':
+      host.disk.fill()
+      await outage()
+      return host.disk.makeRoom()
+    case 'reinstall':
+      return await reinstall(operator, host)
+  }
+}
+
+async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void> {
+  await host.cutPower()
+  await outage()
+  await host.switchOn()
+  host.peer.start()
+}
+
+async function reinstall(operator: Operator, host: Host): Promise<void> {
+  const { homes, ledgers } = operator.judge.data
+  await host.cutPower()
+  const lost = (['order', 'cart'] as const).filter((errand) => homes[errand] === host.name)
+  for (const errand of lost) ledgers[errand].isLost = true
+  host.disk.wipe()
+  await host.switchOn()
+  await rejoin(operator, host)
+  await replaceData(operator, lost)
+}
+
+/** `--keep-tasks` is a flag of the start. Where the running peer has the other setting, a first restart changes it. */
+async function restartPeer(operator: Operator, host: Host, keepsTasks: boolean): Promise<void> {
+  const restart = async (): Promise<void> => {
+    const repaired = operator.judge.disturb('peer', host.name)
+    operator.story.tell(`  ${host.name}: the peer stops and ${host.keepsTasks ? 'keeps' : 'stops'} its tasks`)
+    await host.peer.stop()
+    host.keepsTasks = keepsTasks
+    host.peer.start()
+    operator.story.tell(`  ${host.name}: the peer starts`)
+    repaired()
+  }
+  if (host.keepsTasks !== keepsTasks) {
+    await restart()
+    await operator.waitForCluster()
+    await operator.waitUntil('the shop answers', () => operator.judge.findUnserved())
+  }
+  await restart()
+}

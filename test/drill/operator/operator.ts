@@ -1,0 +1,117 @@
+/** The person who runs the shop: what they remember, and how they type and wait. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ShopImages } from '../images/index.js'
+import { complaintsOf } from '../judge/candour.js'
+import { shopHost } from '../judge/clients.js'
+import type { Judge } from '../judge/judge.js'
+import type { Output } from '../site/boot.js'
+import type { Host, HostRunOptions } from '../site/host.js'
+import type { Site } from '../site/site.js'
+import type { Version } from '../steps.js'
+import { BrokenPromise, type Story, secondsOf } from '../story.js'
+import { type App, checkOut, type Shop, shopDir } from './shop.js'
+
+/** Covers the longest outage of a second fault and the 45 s after it. Only a cluster that is stuck takes longer. */
+const patienceMs = 150_000
+
+type CommandOptions = HostRunOptions & { readonly on?: Host }
+
+export class Operator {
+  readonly site: Site
+  readonly judge: Judge
+  readonly story: Story
+  /** The host on which commands are typed. Each step chooses one that it leaves alone. */
+  desk: Host
+  /** What should run. */
+  shop: Shop
+  /** The earlier good versions of the app under its present name, oldest first. */
+  earlierApps: App[] = []
+  backup: { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[] } | undefined
+  /** `orders` were acknowledged before the dump began. */
+  dump: { readonly sql: string; readonly orders: readonly string[] } | undefined
+  readonly #images: ShopImages
+  #edits = 0
+
+  constructor(parts: { site: Site; judge: Judge; story: Story; images: ShopImages }, firstImage: string) {
+    this.site = parts.site
+    this.judge = parts.judge
+    this.story = parts.story
+    this.#images = parts.images
+    this.desk = this.site.host('h1')
+    const app = { release: 'v0', image: firstImage, key: 'key-0', label: 'label-0' }
+    this.shop = { app, replicas: 2, names: { app: 'app', web: 'web' }, isWebBroken: false, dbSetting: 0 }
+  }
+
+  /** A number that no earlier edit had. */
+  nextEdit(): number {
+    return ++this.#edits
+  }
+
+  /** Pushes a new image of the app, as a build server does. */
+  async release(version: Version): Promise<App> {
+    const release = `v${this.nextEdit()}`
+    return { ...this.shop.app, release, image: await this.#images.release(release, version) }
+  }
+
+  /** Records that `shop` has replaced what ran. */
+  adopt(shop: Shop): void {
+    if (shop.names.app !== this.shop.names.app) this.earlierApps = []
+    else if (shop.app !== this.shop.app) this.earlierApps.push(this.shop.app)
+    this.shop = shop
+  }
+
+  deploy(shop: Shop, ...flags: readonly string[]): Promise<Output> {
+    checkOut(shop, this.desk)
+    const env = { SHOP_IMAGE: shop.app.image, SHOP_HOST: shopHost }
+    return this.skein(['stack', 'deploy', '-c', 'compose.yaml', '--no-build', ...flags, 'shop'], { env, cwd: shopDir })
+  }
+
+  /** Runs a command and tells its end. Of a failure it tells the last words too. */
+  async skein(words: readonly string[], { on = this.desk, ...options }: CommandOptions = {}): Promise<Output> {
+    const startMs = performance.now()
+    this.story.tell(`  ${on.name}$ skein ${words.join(' ')}`)
+    const output = await on.run(['skein', ...words], options)
+    const said = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
+    this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${said}`)
+    return output
+  }
+
+  /** Repeats a command until it succeeds, as an operator does while a fault takes the quorum. */
+  async insist(words: readonly string[], options?: CommandOptions): Promise<Output> {
+    let output: Output | undefined
+    await this.waitUntil(`skein ${words.join(' ')} succeeds`, async () => {
+      output = await this.skein(words, options)
+      return output.code === 0 ? undefined : output.stderr
+    })
+    return output as Output
+  }
+
+  /** The value that a command prints, or undefined if it fails. The story leaves such questions out. */
+  async read<T>(...words: readonly string[]): Promise<T | undefined> {
+    const { code, stdout } = await this.desk.run(['skein', ...words, '--format', 'json', '--timeout', '10s'])
+    return code === 0 ? (JSON.parse(stdout) as T) : undefined
+  }
+
+  /** Waits until `findObstacle` finds none. */
+  async waitUntil(what: string, findObstacle: () => Promise<string | undefined> | string | undefined): Promise<void> {
+    const untilMs = performance.now() + patienceMs
+    for (let obstacle = await findObstacle(); obstacle !== undefined; obstacle = await findObstacle()) {
+      if (performance.now() > untilMs) {
+        this.story.tell(`    ${this.desk.name}$ skein doctor\n${(await complaintsOf(this.desk, ['doctor'])).join('\n')}`)
+        throw new BrokenPromise('rest', `waited ${secondsOf(patienceMs)} in vain until ${what}: ${obstacle}`)
+      }
+      await sleep(1_000)
+    }
+  }
+
+  /** Waits until three managers are ready and vote. `skein doctor` says so too, but runs containers on every host. */
+  waitForCluster(): Promise<void> {
+    return this.waitUntil('the cluster is whole', async () => {
+      const nodes = (await this.read<{ items: { name: string; state: string; raft?: string }[] }>('node', 'ls'))?.items ?? []
+      const states = nodes.map(({ name, state, raft }) => `${name} is a ${state} ${raft}`)
+      if (states.filter((each) => /a ready (voter|leader)$/.test(each)).length < 3) return states.join(', ')
+      const { reachable = 0 } = (await this.read<{ quorum: { reachable: number } }>('status'))?.quorum ?? {}
+      return reachable === 3 ? undefined : `${reachable} managers are reachable`
+    })
+  }
+}

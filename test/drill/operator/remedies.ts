@@ -1,0 +1,82 @@
+/** Does what skein tells the operator to do, word for word. If skein names no remedy, or the remedy does not help, the wait ends in a broken promise. */
+import { runningOn } from '../judge/containers.js'
+import { type Host, peerDir } from '../site/host.js'
+import type { Operator } from './operator.js'
+
+/** Joins a host with an empty directory under its old name. */
+export async function rejoin(operator: Operator, host: Host): Promise<void> {
+  await recoverIfAlone(operator)
+  host.join = (await operator.insist(['invite', 'manager', '--quiet'])).stdout.trim()
+  host.peer.start()
+  await operator.waitUntil(`${host.name} has joined`, async () => {
+    const { lastWords } = host.peer
+    const [command] = commandsIn(lastWords, 'node rm')
+    if (command !== undefined) {
+      operator.story.tell(`    ${host.name} says: ${lastWords}`)
+      await host.peer.stop()
+      await operator.skein(command)
+      host.peer.start()
+    }
+    const { code, stderr } = await host.run(['skein', 'status', '--timeout', '5s'])
+    return code === 0 ? undefined : lastWords || stderr
+  })
+}
+
+const recoveries = new WeakMap<Operator, Promise<void>>()
+
+/** Two destroyed disks are a majority that never returns. docs/failures.md has the remedy. */
+async function recoverIfAlone(operator: Operator): Promise<void> {
+  const { desk, site } = operator
+  if (site.hosts.filter((host) => host.hasIdentity).length > 1 && !recoveries.has(operator)) return
+  const recover = async (): Promise<void> => {
+    const repaired = operator.judge.disturb('cluster')
+    await desk.peer.stop()
+    await operator.skein(['raft', 'recover', peerDir, '--yes'], { asPeer: true })
+    desk.peer.start()
+    repaired()
+    recoveries.delete(operator)
+  }
+  if (!recoveries.has(operator)) recoveries.set(operator, recover())
+  await recoveries.get(operator)
+}
+
+/** Starts the services of destroyed data again, and puts back what the operator has. */
+export async function replaceData(operator: Operator, lost: readonly Stored[]): Promise<void> {
+  await Promise.all(lost.map((errand) => waitForData(operator, errand)))
+  if (lost.includes('cart')) operator.judge.data.ledgers.cart.recover([])
+  if (lost.includes('order')) await loadDump(operator)
+}
+
+type Stored = 'order' | 'cart'
+
+/** Waits until the database or the cache runs, and runs the `volume bind` that skein names. Only destroyed data gets `--empty`. */
+export async function waitForData(operator: Operator, errand: Stored): Promise<void> {
+  const { data } = operator.judge
+  const { isLost } = data.ledgers[errand]
+  const service = errand === 'order' ? 'db' : 'cache'
+  await operator.waitUntil(`${service} runs`, async () => {
+    if ((await runningOn(operator.site.hosts)).some((each) => each.service === service)) return undefined
+    const advice = (await operator.desk.run(['skein', 'task', 'why', `shop_${service}.1`, '--wide'])).stdout
+    const command = commandsIn(advice, 'volume bind').find(
+      (words) => words.includes('--empty') === isLost && words.includes('shop_db-data') === (service === 'db'),
+    )
+    if (command === undefined) return advice
+    operator.story.tell(`    skein says:\n${advice}`)
+    if (isLost && service === 'db') data.acceptEmptyDatabase()
+    await operator.skein(command)
+    return 'the remedy did not help'
+  })
+}
+
+async function loadDump(operator: Operator): Promise<void> {
+  const { sql = '', orders = [] } = operator.dump ?? {}
+  const psql = ['psql', '-U', 'shop', '--quiet', '--single-transaction', '-v', 'ON_ERROR_STOP=1', '-f', '-']
+  await operator.insist(['task', 'exec', '--interactive', 'shop_db', '--', ...psql], { input: sql })
+  operator.judge.data.ledgers.order.recover(orders)
+}
+
+/** The words after `skein` of each quoted command that begins with `verb`. Pure. */
+export function commandsIn(text: string, verb: string): readonly string[][] {
+  const quoted = [...text.matchAll(/`skein ([^`]+)`/g)].map(([, words = '']) => words).filter((words) => words.startsWith(verb))
+  return quoted.map((words) => [...words.matchAll(/'([^']*)'|\S+/g)].map(([word, inner]) => inner ?? word))
+}

@@ -1,0 +1,71 @@
+/** Founds the cluster, and plays the two steps that replace every peer. Each follows its page of the manual. */
+import { rmSync, writeFileSync } from 'node:fs'
+import { type Host, peerDir } from '../site/host.js'
+import { BrokenPromise } from '../story.js'
+import { backupFile, saveCluster, withPassphrase } from './backups.js'
+import type { Operator } from './operator.js'
+import { waitForData } from './remedies.js'
+
+/** The desk's peer starts alone, on an empty or a restored directory. The others join it. */
+export async function found(operator: Operator): Promise<void> {
+  const { desk, site } = operator
+  desk.join = undefined
+  desk.peer.start()
+  await operator.waitUntil('the first peer runs', async () => ((await operator.read('status')) ? undefined : desk.peer.lastWords))
+  const join = (await operator.insist(['invite', 'manager', '--quiet'])).stdout.trim()
+  for (const host of site.hosts.filter((each) => each !== desk)) {
+    host.join = join
+    host.peer.start()
+  }
+  await operator.waitForCluster()
+}
+
+/** docs/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
+export async function upgrade(operator: Operator): Promise<void> {
+  const { judge, site, story } = operator
+  await saveCluster(operator)
+  const hasPath = ({ name }: Host): number => Number(name === judge.data.homes.cart)
+  const hosts = site.hosts.toSorted((a, b) => hasPath(a) - hasPath(b))
+  for (const host of hosts) {
+    operator.desk = hosts.find((each) => each !== host) ?? host
+    const repaired = judge.disturb('host', host.name)
+    story.tell(`  ${host.name}: the old peer stops`)
+    await host.peer.stop()
+    host.release = 'current'
+    host.peer.start()
+    story.tell(`  ${host.name}: the new peer starts`)
+    repaired()
+    await operator.waitForCluster()
+    await operator.waitUntil('the shop answers', () => judge.findUnserved())
+  }
+}
+
+/** docs/backup.md. The shop returns to the files of the last backup. */
+export async function restore(operator: Operator): Promise<void> {
+  const { backup, desk, judge, site } = operator
+  if (backup === undefined) throw new Error('there is no backup')
+  const repaired = judge.disturb('cluster')
+  await Promise.all(site.hosts.map(stopOldCluster))
+  writeFileSync(desk.pathOf(backupFile), backup.bytes, { mode: 0o644 })
+  desk.makePeerDir()
+  const words = ['restore', backupFile, '--dir', peerDir, '--name', desk.name]
+  const { code } = await operator.skein(words, { ...withPassphrase, asPeer: true })
+  if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
+  operator.shop = backup.shop
+  operator.earlierApps = [...backup.earlierApps]
+  await found(operator)
+  await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
+  repaired()
+}
+
+/** The commands of the manual for what a peer with `--keep-tasks` leaves. */
+const removeKept = `docker ps -aq --filter label=skein.node.id | xargs -r docker stop | xargs -r docker rm
+docker network prune --force --filter label=skein.node.id
+rm -rf /dev/shm/skein-container-*`
+
+async function stopOldCluster(host: Host): Promise<void> {
+  await host.peer.stop()
+  if (host.keepsTasks) await host.run(['sh', '-c', removeKept])
+  rmSync(host.pathOf(peerDir), { recursive: true })
+  rmSync(host.pathOf(backupFile), { force: true })
+}

@@ -1,0 +1,54 @@
+/** The operator's checkout of `examples/shop`, and the edits that a year makes to it. */
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parse, stringify } from 'yaml'
+import type { Host } from '../site/host.js'
+import { projectDir } from '../site/software.js'
+
+export const shopDir = '/srv/shop'
+const example = join(projectDir, 'examples', 'shop')
+
+export interface App {
+  readonly release: string
+  readonly image: string
+  /** The content of the secret `receipt_key`. */
+  readonly key: string
+  readonly label: string
+}
+
+export interface Shop {
+  readonly app: App
+  readonly replicas: number
+  readonly names: { readonly app: 'app' | 'api'; readonly web: 'web' | 'front' }
+  /** nginx refuses its configuration, and exits. */
+  readonly isWebBroken: boolean
+  readonly dbSetting: number
+}
+
+/** The checkout is written again before each deploy, on the host that deploys. */
+export function checkOut(shop: Shop, host: Host): void {
+  const dir = host.pathOf(shopDir)
+  cpSync(example, dir, { recursive: true, filter: (path) => !/^\/(data|secrets|node_modules)$/.test(path.slice(example.length)) })
+  mkdirSync(join(dir, 'secrets'), { recursive: true })
+  const nginx = readFileSync(join(example, 'nginx.conf'), 'utf8').replace('app:3000', `${shop.names.app}:3000`)
+  const files = {
+    'compose.yaml': composeFile(shop),
+    'nginx.conf': shop.isWebBroken ? `${nginx}typo;\n` : nginx,
+    'secrets/db_password': 'drill',
+    'secrets/receipt_key': shop.app.key,
+  }
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content)
+}
+
+function composeFile({ app: { label }, replicas, names, dbSetting }: Shop): string {
+  const file = parse(readFileSync(join(example, 'compose.yaml'), 'utf8'))
+  const { web, app, db, ...others } = file.services
+  const labels = { 'shop.label': label }
+  const services = {
+    [names.web]: { ...web, depends_on: { [names.app]: web.depends_on.app } },
+    [names.app]: { ...app, labels, deploy: { ...app.deploy, replicas, labels } },
+    db: { ...db, labels: { 'shop.setting': String(dbSetting) } },
+    ...others,
+  }
+  return stringify({ ...file, services }, { aliasDuplicateObjects: false })
+}

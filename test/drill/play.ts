@@ -1,0 +1,127 @@
+/** Plays a year: opens the shop, plays step after step under the judge's eyes, and closes the shop. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Judge } from './judge/judge.js'
+import { findLeftovers } from './judge/leftovers.js'
+import { findDifference } from './judge/truth.js'
+import { saveCluster, saveDatabase } from './operator/backups.js'
+import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
+import { playFault } from './operator/faults.js'
+import { Operator } from './operator/operator.js'
+import { found, restore, upgrade } from './operator/renewals.js'
+import type { Site } from './site/site.js'
+import { type Action, formatStep, type HostName, isFault, type Step } from './steps.js'
+import { BrokenPromise, type Story } from './story.js'
+
+export class Year {
+  /** The steps that have begun. */
+  readonly played: Step[] = []
+  readonly judge: Judge
+  readonly #site: Site
+  readonly #story: Story
+  /** The number of reports when the shop was first calm after the last fault. */
+  #reportsAfterFaults: number | undefined
+
+  constructor(site: Site, story: Story) {
+    this.#site = site
+    this.#story = story
+    this.judge = new Judge(site.hosts, story)
+  }
+
+  /** No step begins after `forMs`. Rejects with the first promise that breaks. */
+  async play(steps: Iterator<Step>, forMs: number): Promise<void> {
+    let next = steps.next()
+    const operator = await this.#open(next.value?.action.kind === 'upgrade')
+    const playAll = async (): Promise<void> => {
+      await this.#settle(operator)
+      for (const save of [saveCluster, saveDatabase]) await save(operator)
+      for (const untilMs = performance.now() + forMs; !next.done && performance.now() < untilMs; next = steps.next())
+        await this.#playStep(operator, next.value)
+      await this.#awaitSchedule(operator)
+      this.judge.close()
+    }
+    await Promise.all([this.judge.watch(), playAll()])
+    await this.#close(operator)
+  }
+
+  async #open(isOnPreviousRelease: boolean): Promise<Operator> {
+    const [site, story] = [this.#site, this.#story]
+    story.tell('the shop opens')
+    const images = await site.open()
+    const operator = new Operator({ site, story, images, judge: this.judge }, await images.release('v0', 'good'))
+    for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
+    site.host('h2').keepsTasks = true
+    await found(operator)
+    await deployGood(operator, operator.shop, { isTroubled: false, quietHosts: site.hosts, hostOf: () => operator.desk })
+    return operator
+  }
+
+  async #playStep(operator: Operator, step: Step): Promise<void> {
+    this.#story.tell(`step ${this.played.push(step)}: ${formatStep(step)}`)
+    const { action, meanwhile } = step
+    const scene = await this.#setScene(operator, meanwhile === undefined ? [action] : [action, meanwhile.action])
+    this.judge.holdsSockets = holdsSockets(action)
+    const second = meanwhile && sleep(meanwhile.afterSeconds * 1_000).then(() => playFault(operator, meanwhile.action, scene))
+    const [followUp] = await Promise.all([playAction(operator, action, scene), second])
+    await operator.waitForCluster()
+    await followUp?.()
+    if (scene.isTroubled || ['drain', 'restore', 'upgrade'].includes(action.kind)) this.#reportsAfterFaults = undefined
+    await this.#settle(operator)
+  }
+
+  /** Looks up the roles, and moves the operator to a host that the step leaves alone. */
+  async #setScene(operator: Operator, actions: readonly Action[]): Promise<Scene> {
+    const { hosts } = this.#site
+    const { order, cart } = this.judge.data.homes
+    const status = await operator.read<{ leaderName?: HostName }>('status')
+    const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName }
+    const hostOf: Scene['hostOf'] = (target) => this.#site.host(roles[target] ?? (target in roles ? 'h1' : (target as HostName)))
+    const faults = actions.filter(isFault)
+    const quietHosts = hosts.filter((host) => !faults.some((fault) => 'host' in fault && hostOf(fault.host) === host))
+    operator.desk = quietHosts[this.played.length % quietHosts.length] ?? operator.desk
+    this.#story.tell(`  ${roles.leader} leads, db is on ${order}, cache is on ${cart}`)
+    return { isTroubled: faults.length > 0, quietHosts, hostOf }
+  }
+
+  /** Waits until exactly the wanted containers run and every client is served, and then audits the data. */
+  async #settle(operator: Operator): Promise<void> {
+    const { judge } = this
+    await operator.waitUntil(
+      'the shop is calm',
+      async () => judge.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? judge.findUnserved(),
+    )
+    judge.declareCalm()
+    await judge.data.audit()
+    this.#reportsAfterFaults ??= await judge.data.countReports()
+  }
+
+  async #awaitSchedule(operator: Operator): Promise<void> {
+    await operator.waitUntil('the scheduled job has run after the last fault', async () =>
+      (await this.judge.data.countReports()) === this.#reportsAfterFaults ? 'there is no new report' : undefined,
+    )
+  }
+
+  async #close(operator: Operator): Promise<void> {
+    const { hosts } = this.#site
+    this.#story.tell('the shop closes')
+    await this.judge.data.audit()
+    const { code } = await operator.skein(['stack', 'rm', 'shop'])
+    if (code !== 0) throw new BrokenPromise('rest', `stack rm exited ${code}`)
+    await Promise.all(hosts.map((host) => host.peer.stop()))
+    const left = (await Promise.all(hosts.map(findLeftovers))).flat()
+    if (left.length > 0) throw new BrokenPromise('rest', `after stack rm and the peers' stop, this is left:\n${left.join('\n')}`)
+  }
+}
+
+/** A WebSocket that stays open holds each replica for 30 s. To fit more into a year, most changes of the app see brief visits. */
+function holdsSockets(action: Action): boolean {
+  if (action.kind === 'deploy') return action.version === 'good'
+  return !['change-secret', 'change-label', 'rename', 'rollback', 'pause'].includes(action.kind)
+}
+
+async function playAction(operator: Operator, action: Action, scene: Scene): Promise<FollowUp> {
+  if (action.kind === 'upgrade') await upgrade(operator)
+  else if (action.kind === 'restore') await restore(operator)
+  else if (isFault(action)) await playFault(operator, action, scene)
+  else return await playChange(operator, action, scene)
+  return undefined
+}

@@ -1,0 +1,73 @@
+/** Plays a year on real hosts, inside a lab, and reports its end. */
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { isolate, labObstacle } from '../support/lab.js'
+import type { DrillArguments } from './arguments.js'
+import { imagesObstacle } from './images/index.js'
+import { Year } from './play.js'
+import { logDir, Site } from './site/site.js'
+import { previousArchive, projectDir } from './site/software.js'
+import { formatStep, type Step } from './steps.js'
+import { BrokenPromise, Story } from './story.js'
+import { drawYear } from './year.js'
+
+/** Why this machine cannot play the drill, or undefined if it can. */
+export function drillObstacle(): string | undefined {
+  return labObstacle() ?? imagesObstacle()
+}
+
+/** Runs the calling program again in a lab. There it resolves with whether all promises held. */
+export async function playReal(asked: DrillArguments): Promise<boolean> {
+  const { seed, steps, minutes, release: archive, asRoot } = asked
+  const engineDir = asked.engine ?? join(projectDir, 'node_modules', '.cache', 'skein-engine')
+  // Before the lab, which has no route to Debian's mirror.
+  execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
+  const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
+  const story = new Story(console.log)
+  const year = new Year(site, story)
+  story.tell(steps === undefined ? `seed ${seed}, ${minutes} minutes` : `${steps.length} given steps`)
+  const failure = await year.play(steps?.values() ?? playable(seed), steps ? Infinity : minutes * 60_000).then(
+    () => undefined,
+    (error: Error) => error,
+  )
+  year.judge.close()
+  const { requests, failed, orders } = year.judge.tally
+  const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed, ${orders} orders kept`
+  const verdict =
+    failure instanceof BrokenPromise
+      ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
+      : failure && `THE DRILL FAILED: ${failure.stack}`
+  story.tell(verdict ?? `all promises held: ${summary}`)
+  story.end()
+  if (failure !== undefined)
+    console.log(`\nreplay: npm run drill -- ${flagsOf(asked)}--steps '${year.played.map(formatStep).join('; ')}'`)
+  const out = asked.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
+  if (out !== undefined) await keepLogs(site, story, out)
+  return failure === undefined
+}
+
+function* playable(seed: number): Generator<Step> {
+  for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || existsSync(previousArchive)) yield step
+}
+
+function flagsOf({ release, asRoot }: DrillArguments): string {
+  return `${release === undefined ? '' : `--release ${release} `}${asRoot ? '--as-root ' : ''}`
+}
+
+/** What each host shows of the cluster and of its containers. */
+const inquiry = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
+for id in $(timeout 5 docker ps -aq); do docker inspect -f '== {{.Name}} {{.State.Status}}' $id; docker logs -t --tail 60 $id; done`
+
+async function keepLogs({ hosts }: Site, story: Story, out: string): Promise<void> {
+  cpSync(logDir, out, { recursive: true })
+  writeFileSync(join(out, 'story.txt'), `${story.lines.join('\n')}\n`)
+  await Promise.all(
+    hosts.map(async (host) => {
+      const { stdout, stderr } = await host.run(['sh', '-c', `exec 2>&1; ${inquiry}`])
+      writeFileSync(join(out, `${host.name}-state.txt`), stdout + stderr)
+    }),
+  )
+  console.log(`the story and the logs of all hosts: ${out}`)
+}

@@ -1,0 +1,31 @@
+/** Lays out what the hosts have installed. They see it at /run/software, where the unit's user may read it. */
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+export const projectDir = fileURLToPath(new URL('../../../..', import.meta.url))
+export const previousArchive = join(projectDir, '..', 'shared', 'releases', 'skein-0.4.0.tgz')
+
+/** `current` is the release under test. */
+export type Release = 'current' | 'previous'
+
+/** @param archive A packed release to test in place of this build. */
+export function installSoftware(dir: string, archive: string | undefined): void {
+  for (const part of ['bin', 'node_modules', 'current', 'previous']) mkdirSync(join(dir, part), { recursive: true })
+  writeFileSync(join(dir, 'bin', 'node'), '')
+  execFileSync('mount', ['--bind', process.execPath, join(dir, 'bin', 'node')])
+  execFileSync('mount', ['--bind', '-o', 'ro', realpathSync(join(projectDir, 'node_modules')), join(dir, 'node_modules')])
+  // A copy, so that a build during the drill changes nothing.
+  if (archive === undefined)
+    for (const part of ['package.json', 'dist/npm'])
+      cpSync(join(projectDir, part), join(dir, 'current', part), { recursive: true })
+  else unpack(archive, join(dir, 'current'))
+  if (existsSync(previousArchive)) unpack(previousArchive, join(dir, 'previous'))
+  const launcher = '#!/bin/sh\nexec node "/run/software/$RELEASE/dist/npm/cli.js" "$@"\n'
+  writeFileSync(join(dir, 'bin', 'skein'), launcher, { mode: 0o755 })
+}
+
+function unpack(archive: string, dir: string): void {
+  execFileSync('tar', ['xzf', archive, '-C', dir, '--strip-components=1'])
+}

@@ -1,0 +1,73 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { readArguments } from './arguments.js'
+import { formatStep, kinds, parseSteps, type Step } from './steps.js'
+import { drawYear } from './year.js'
+
+function firstSteps(seed: number, count: number): Step[] {
+  const year = drawYear(seed)
+  return Array.from({ length: count }, () => year.next().value)
+}
+
+t.test('a seed always draws the same year, and twenty seeds draw every kind', async (t) => {
+  t.strictSame(firstSteps(7, 30), firstSteps(7, 30))
+  t.strictNotSame(firstSteps(7, 30), firstSteps(8, 30))
+  const steps = Array.from({ length: 20 }, (_, seed) => firstSteps(seed, 12)).flat()
+  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.toSorted())
+  t.ok(steps.some(({ meanwhile }) => meanwhile !== undefined))
+})
+
+t.test('the text of a year reads back as that year', async (t) => {
+  for (let seed = 0; seed < 100; seed++) {
+    const steps = firstSteps(seed, 20)
+    t.strictSame(parseSteps(steps.map(formatStep).join(seed % 2 ? '; ' : ' # a; b\r\n')), steps)
+  }
+})
+
+t.test('a wrong step is refused with its number and what was expected', async (t) => {
+  for (const [text, message] of [
+    ['backup; explode', /^step 2, "explode": expected one of deploy, /],
+    ['deploy', /expected deploy good\|crashing\|never-healthy\|slow$/],
+    ['power-cut h4 5s', /expected power-cut h1\|h2\|h3\|leader\|db\|cache /],
+    ['power-cut h1 5', /expected power-cut/],
+    ['scale 0', /expected scale/],
+    ['backup now', /expected backup$/],
+    ['backup; upgrade', /only be the first/],
+    ['restore + reboot h1', /nothing can overlap restore/],
+    ['reboot h1 + 2s backup', /the second action must be/],
+    ['backup + reboot h1 + reboot h2', /at most two/],
+    ['constructor', /expected one of/],
+  ] as const)
+    t.throws(() => parseSteps(text), { message }, text)
+})
+
+t.test('any words are read as steps that read back, or are refused as a step', async (t) => {
+  const word = fc.oneof(fc.constantFrom(...kinds, '+', ';', '#', '\n', '3s', '2', 'h1', 'db', 'good', 'app'), fc.string())
+  let accepted = 0
+  const readsBack = (words: string[]): boolean => {
+    try {
+      const steps = parseSteps(words.join(' '))
+      accepted += steps.length
+      return JSON.stringify(parseSteps(steps.map(formatStep).join(';'))) === JSON.stringify(steps)
+    } catch (error) {
+      return /^step \d+, /.test((error as Error).message)
+    }
+  }
+  fc.assert(fc.property(fc.array(word, { maxLength: 5 }), readsBack), { seed: 1, numRuns: 3_000 })
+  t.ok(accepted > 0)
+})
+
+t.test('the command line refuses what it would otherwise ignore', async (t) => {
+  const read = (line: string) => readArguments(line.split(' '), '/nowhere', 5)
+  t.match(read('--minutes 0.5'), { seed: 5, minutes: 0.5, steps: undefined })
+  t.match(read('--seed 0 --steps backup --out logs'), { seed: 0, steps: [{ action: { kind: 'backup' } }], out: /nowhere.logs$/ })
+  for (const [line, message] of [
+    ['--seed x', /--seed: expected/],
+    ['--minutes 0', /--minutes: expected/],
+    ['--seeds 5', /needs --simulated/],
+    ['--simulated --minutes 1', /cannot be used with --simulated/],
+    ['--minutes 1 --steps backup', /not both/],
+    ['--release old.tgz', /does not exist/],
+  ] as const)
+    t.throws(() => read(line), { message }, line)
+})

@@ -1,0 +1,45 @@
+/** What a drill did and saw, in order, and the promise that broke. */
+
+export type PromiseName = 'data' | 'truth' | 'service' | 'candour' | 'rest'
+
+export class BrokenPromise extends Error {
+  override readonly name = 'BrokenPromise'
+  readonly promise: PromiseName
+
+  constructor(promise: PromiseName, text: string) {
+    super(text)
+    this.promise = promise
+  }
+}
+
+export class Story {
+  readonly lines: string[] = []
+  readonly #print: (line: string) => void
+  #hasEnded = false
+
+  constructor(print: (line: string) => void) {
+    this.#print = print
+  }
+
+  /** Further lines of `text` are indented. */
+  tell(text: string): void {
+    if (this.#hasEnded) return
+    const line = `${timeOf(performance.now())}  ${text.trimEnd().replaceAll('\n', '\n            ')}`
+    this.lines.push(line)
+    this.#print(line)
+  }
+
+  /** What goes on after a broken promise is not told. */
+  end(): void {
+    this.#hasEnded = true
+  }
+}
+
+/** All times of the drill are those of `performance.now()`. The story and the hosts' logs show them as minutes and seconds. */
+export function timeOf(ms: number): string {
+  return `${String(Math.floor(ms / 60_000)).padStart(2, '0')}:${(Math.floor((ms % 60_000) / 100) / 10).toFixed(1).padStart(4, '0')}`
+}
+
+export function secondsOf(ms: number): string {
+  return `${(ms / 1_000).toFixed(1)} s`
+}
