@@ -5,6 +5,10 @@ import { drillObstacle, playReal } from './real.js'
 import { previousArchive } from './site/software.js'
 
 const asked = readOrExit()
+if (asked.isSimulated) {
+  const { playSeeds } = await import('./seeds.js')
+  process.exit((await playSeeds(asked)) ? 0 : 1)
+}
 const obstacle = drillObstacle() ?? upgradeObstacle(asked)
 if (obstacle !== undefined) refuse(`The drill cannot run here: ${obstacle}. \`--simulated\` needs only Node.`)
 // The end of this process ends the lab, and with it every process of the hosts.

@@ -1,0 +1,31 @@
+/** Plays seeds in the simulated cluster, and reports the first that breaks a promise. */
+import type { DrillArguments } from './arguments.js'
+import { shrink, simulate } from './simulated/index.js'
+import { formatStep } from './steps.js'
+import { secondsOf } from './story.js'
+
+const progressEvery = 100
+
+/** Resolves with whether all promises held. A single seed prints its story. */
+export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): Promise<boolean> {
+  for (let count = 1; count <= seeds; count++) {
+    const seed = first + count - 1
+    const played = await simulate({ seed, ...(steps && { steps }) })
+    if (played.broken !== undefined) {
+      console.log(
+        `seed ${seed} breaks the promise of ${played.broken.promise}; shrinking ${played.steps.map(formatStep).join('; ')}`,
+      )
+      const least = await shrink(seed, played.steps)
+      const { story, broken = played.broken } = await simulate({ seed, steps: least })
+      console.log(`${story.join('\n')}\nBROKEN PROMISE, ${broken.promise}: ${broken.text}`)
+      console.log(`\nreplay: npm run drill -- --simulated --seed ${seed} --steps '${least.map(formatStep).join('; ')}'`)
+      return false
+    }
+    if (seeds === 1) console.log(played.story.join('\n'))
+    else if (count % progressEvery === 0 && count < seeds) console.log(`${count} of ${seeds} seeds held`)
+  }
+  console.log(
+    `all promises held: ${seeds === 1 ? `seed ${first}` : `seeds ${first} to ${first + seeds - 1}`} in ${secondsOf(performance.now())}`,
+  )
+  return true
+}
