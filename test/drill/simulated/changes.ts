@@ -95,8 +95,11 @@ async function rollBack(operator: Operator): Promise<void> {
 async function drain(operator: Operator, { host: target, seconds }: Extract<Change, { kind: 'drain' }>): Promise<void> {
   const { world, terminal } = operator
   const host = operator.hostOf(target)
+  const { length } = world.story
   const isDone = await command(operator, `node drain ${host.name}`)
-  if (isDone && [...host.engine.containers].some(isRunning))
+  // Nobody can stop the containers of a node that is down, but the command has to say so.
+  const isExcused = world.story.slice(length).some((line) => line.endsWith(`is not waited for: its node ${host.name} is down`))
+  if (isDone && !isExcused && [...host.engine.containers].some(isRunning))
     world.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)
   await operator.until(async () =>
