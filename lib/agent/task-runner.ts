@@ -33,6 +33,8 @@ export interface TaskRunnerOptions {
   readonly driver: (name: string) => RuntimeDriver
   /** The task's secrets and configs by target, once they are here. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ABORTED */
   readonly payloads: (task: AssignedTask, signal: AbortSignal) => Promise<TaskPayloads>
+  /** The ends of the tasks that must not run beside this one. They never reject. */
+  readonly predecessors: () => readonly Promise<unknown>[]
   /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
   /** Called when the running task begins or ceases to fail its probes. That change of `report` is not stored. */
@@ -275,7 +277,10 @@ export class TaskRunner {
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
       // A recovered unit already runs.
-      if (this.#options.unit === undefined) await abortable(this.#unit.start(signal), signal, 'start')
+      if (this.#options.unit === undefined) {
+        for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
+        await abortable(this.#unit.start(signal), signal, 'start')
+      }
       const health = await this.#watchHealth(this.#unit, 'starting')
       if (health?.state === 'unhealthy') return undefined
       if (health?.state !== 'ended') return { type: 'started' }

@@ -13,6 +13,7 @@ import { noRoutes } from '../model/service-route.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
 import { PayloadVault } from './payload-vault.js'
+import { isPredecessor, writtenData } from './predecessors.js'
 import type { Reporter } from './reporter.js'
 import type { TaskDb, TaskRow } from './task-db.js'
 import { isStopWanted } from './task-machine.js'
@@ -343,6 +344,7 @@ export class Worker {
       kept: this.#kept.get(task.id),
       driver: (name) => drivers.get(name),
       payloads: (task, signal) => this.#gather(task, signal),
+      predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
       ending: this.#ending.signal,
       healthChanged: () => {
@@ -359,6 +361,14 @@ export class Worker {
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
     this.#saw(runner)
     void this.#guarded(runner.run())
+  }
+
+  #predecessorsOf(task: AssignedTask): readonly Promise<void>[] {
+    const { node } = this.#options
+    if (writtenData(task, node).length === 0) return []
+    return [...this.#runners.values()]
+      .filter((other) => other.isStopping && other.task.id !== task.id && isPredecessor(other.task, task, node))
+      .map((other) => this.#guarded(other.run()))
   }
 
   async #record(task: AssignedTask, report: TaskReport): Promise<void> {

@@ -1,10 +1,13 @@
 import t from 'tap'
 import type { Agent } from '../../lib/agent/index.js'
+import type { AssignedTask } from '../../lib/api/session.js'
 import { deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import type { UnitEnd } from '../../lib/drivers/driver.js'
 import { inlineDriver, type KeptLog, type Unit } from '../../lib/drivers/index.js'
+import type { VolumeMount } from '../../lib/model/mount.js'
+import type { DesiredState } from '../../lib/model/task.js'
 import { makeKey } from '../../lib/storage/keyspace.js'
 import { MemoryStorage } from '../../lib/storage/memory-storage.js'
 import type { ManualClock } from '../../lib/testing/manual-clock.js'
@@ -691,4 +694,33 @@ t.test('no task starts after a halt, however late its assignment was written', a
   t.notOk(driver.calls.includes('start web.2.1'))
   halted.resolve()
   await stopped
+})
+
+t.test('a task starts only after the stopping task whose data it takes over has ended', async (t) => {
+  const mounting = (id: string, desired: DesiredState, more: Partial<VolumeMount> = {}): AssignedTask => {
+    const [task, [service = '', slot]] = [aTask(id, desired), id.split('.')]
+    const mounts = [{ type: 'volume', source: 'data', target: '/data', ...more } as const]
+    return { ...task, service, slot: Number(slot), spec: { ...task.spec, mounts } }
+  }
+  for (const [words, desired, next, waits] of [
+    ['the same slot', 'shutdown', mounting('db.1.2', 'running'), true],
+    ['a renamed service', 'remove', mounting('pg.1.1', 'running'), true],
+    ['another replica', 'shutdown', mounting('db.2.1', 'running'), false],
+    ['another volume', 'shutdown', mounting('db.1.2', 'running', { source: 'other' }), false],
+    ['a reader', 'shutdown', mounting('db.1.2', 'running', { readOnly: true }), false],
+    ['start-first', 'running', mounting('db.1.2', 'running'), false],
+  ] as const) {
+    const { agent, manager, driver } = bench(t)
+    const stopped = deferred()
+    driver.stopGate = stopped
+    manager.first = complete([mounting('db.1.1', 'running')])
+    await agent.start()
+    await manager.until(() => manager.stateOf('db.1.1') === 'running')
+    manager.push(incremental(1, { set: [next, mounting('db.1.1', desired)] }))
+    await manager.until(() => ['starting', 'running'].includes(manager.stateOf(next.id) ?? ''))
+    await settle()
+    t.equal(driver.calls.includes(`start ${next.id}`), !waits, words)
+    stopped.resolve()
+    await manager.until(() => manager.stateOf(next.id) === 'running')
+  }
 })
