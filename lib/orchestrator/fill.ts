@@ -1,8 +1,8 @@
 /** Turns the decisions about a service's slots into changes to their tasks. Pure. */
-import { isTerminal, type Task } from '../model/task.js'
+import { isTerminal, type Task, wasDisplaced } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedUntilMs, type Silence } from './fencing.js'
-import { delayAfterQuarantineMs } from './node-death.js'
+import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
 import { earlier, TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import { type Course, versionFor } from './rollout/course.js'
@@ -47,7 +47,8 @@ export class SlotFiller {
       const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
       if (startAfterMs !== undefined && endQuarantine(view, place, keeps, this.changes, nowMs)) return
       const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
-      if (this.#mayStart(predecessors, startAfterMs, keeps.createdAtMs)) this.changes.run(keeps)
+      const delayedUntilMs = hasOvercomeRejection(view, keeps, predecessors.at(-1)) ? undefined : startAfterMs
+      if (this.#mayStart(predecessors, delayedUntilMs, keeps.createdAtMs)) this.changes.run(keeps)
     }
   }
 
@@ -84,6 +85,13 @@ export class SlotFiller {
     if (atMs > nowMs) this.wakeAtMs = earlier(this.wakeAtMs, atMs)
     return atMs <= nowMs
   }
+}
+
+/** The delay after a rejection only paces the attempts to prepare. Once one has worked, for example a pull, its task starts. */
+function hasOvercomeRejection(view: View, task: Task, before: Task | undefined): boolean {
+  if (task.observed !== 'ready' || before?.observed !== 'rejected' || wasDisplaced(before)) return false
+  const restart = view.spec(task.service, task.specVersion)?.restart
+  return restart !== undefined && !isQuarantined(task, restart)
 }
 
 /** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns true if it did so. */

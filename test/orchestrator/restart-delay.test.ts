@@ -44,3 +44,22 @@ t.test('with a limit, and after a task that completed, the delay stays as it is'
 t.test('delays grow as well where planning is slow, and under each new leader', async (t) => {
   t.same(pauses({ delayMs: 1_000 }, times(5, 100), 'failed', 300), [1_000, 2_000, 4_000, 8_000, 16_000])
 })
+
+t.test('after a rejection, a task starts as soon as it is prepared', async (t) => {
+  for (const [end, desired] of [
+    ['rejected', 'running'],
+    ['failed', 'ready'],
+  ] as const) {
+    const cluster = new BenchCluster()
+    cluster.nodes(1)
+    const web = cluster.service('web', {})
+    const newest = (): Task => cluster.inSlot(web, 1).at(-1) as Task
+    cluster.plan()
+    cluster.observe(newest(), end)
+    cluster.plan()
+    t.equal(newest().desired, 'ready')
+    cluster.observe(newest(), 'ready')
+    cluster.plan()
+    t.equal(newest().desired, desired, end)
+  }
+})
