@@ -1,5 +1,6 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
 import { isTerminal, type Task, taskId } from '../model/task.js'
+import { waitsForData } from '../model/volume.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
@@ -9,6 +10,8 @@ import { isServing, nodeIsGone } from './task-facts.js'
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
+  // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
+  if (task.observed === 'preparing' && waitsForData(task.message)) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
   if (before.some((each) => isServing(each) && !nodeIsGone(view, each))) return 'waits for its turn to replace the task before it'
   const [unfenced] = before

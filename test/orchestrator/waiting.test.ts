@@ -1,6 +1,7 @@
 /** The explanations for a task that is held in desired state `ready`. */
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
+import { dataWaitWords } from '../../lib/model/volume.js'
 import { waitsFor } from '../../lib/orchestrator/index.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
@@ -56,4 +57,15 @@ t.test('a task reports a predecessor that is still stopping', async (t) => {
   cluster.obey((task) => task.handle !== first.handle)
   cluster.plan()
   t.match(told(), /^waits for the one before it to stop, \d\d s at most$/)
+})
+
+t.test('a delay does not hide that a task waits for its data', async (t) => {
+  const { cluster, web, first, told } = lone({ restart: { delayMs: 9_000 } })
+  cluster.observe(first, 'failed')
+  cluster.plan()
+  const next = cluster.tasks(web).at(-1) as Task
+  cluster.observe(next, 'preparing', 'preparing')
+  t.match(told(), /^waits 9 s/)
+  cluster.apply({ op: 'tasks.progress', tasks: [next.handle], message: `${dataWaitWords}it is missing` })
+  t.equal(told(), undefined)
 })
