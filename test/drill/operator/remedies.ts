@@ -54,17 +54,19 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
   const { data } = operator.judge
   const { isLost } = data.ledgers[errand]
   const service = errand === 'order' ? 'db' : 'cache'
+  let isAdvised = false
   await operator.waitUntil(`${service} runs`, async () => {
     if ((await runningOn(operator.site.hosts)).some((each) => each.service === service)) return undefined
+    if (isAdvised) return 'the remedy did not help'
     const advice = (await operator.desk.run(['skein', 'task', 'why', `shop_${service}.1`, '--wide'])).stdout
     const command = commandsIn(advice, 'volume bind').find(
       (words) => words.includes('--empty') === isLost && words.includes('shop_db-data') === (service === 'db'),
     )
     if (command === undefined) return advice
-    operator.story.tell(`    skein says:\n${advice}`)
+    operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
-    await operator.skein(command)
-    return 'the remedy did not help'
+    isAdvised = (await operator.skein(command)).code === 0
+    return 'the remedy failed'
   })
 }
 
