@@ -1,10 +1,9 @@
 import t, { type Test } from 'tap'
 import type { Admission } from '../../lib/drivers/engine-store.js'
 import { ControlServer } from '../../lib/manager/index.js'
-import { shrink, simulate } from './simulated/index.js'
+import { Store } from '../../lib/store/index.js'
+import { shrink, simulate, yearOf } from './simulated/index.js'
 import { formatStep, kinds, parseSteps, type Step } from './steps.js'
-
-const seeds = 200
 
 function textOf(steps: readonly Step[]): string {
   return steps.map(formatStep).join('; ')
@@ -24,16 +23,9 @@ async function promiseBrokenBy(steps: string): Promise<string | undefined> {
   return (await simulate({ seed: 1, steps: parseSteps(steps) })).broken?.promise
 }
 
-t.test(`${seeds} seeds break no promise, and meet every kind of step`, { timeout: 900_000 }, async (t) => {
-  const met = new Set<string>()
-  for (let seed = 1; seed <= seeds; seed++) {
-    const { steps, broken } = await simulate({ seed })
-    for (const { action, meanwhile } of steps) met.add(action.kind).add((meanwhile?.action ?? action).kind)
-    if (broken === undefined) continue
-    const shrunk = await simulate({ seed, steps: await shrink(seed, steps) })
-    return void t.fail(`seed ${seed} breaks ${broken.promise} with: ${textOf(shrunk.steps)}`, { story: shrunk.story.join('\n') })
-  }
-  t.same([...met].sort(), [...kinds].sort())
+t.test('the 200 seeds of simulated/seeds-*.test.ts meet every kind of step', async (t) => {
+  const steps = Array.from({ length: 200 }, (_, at) => yearOf(at + 1)).flat()
+  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), [...kinds].sort())
 })
 
 t.test('a seed tells the same story twice, and another seed tells another', async (t) => {
@@ -76,4 +68,25 @@ t.test('a leader that hides its nodes and its reasons breaks the promise of cand
   }))
     falsify<{ items: object[] }>(t, verb, (list) => ({ ...list, items: list.items.map((each) => ({ ...each, ...rosy })) }))
   t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
+})
+
+t.test('a leader that replaces all slots at once breaks the promise of service', async (t) => {
+  const { submit } = Store.prototype
+  t.teardown(() => Object.assign(Store.prototype, { submit }))
+  Store.prototype.submit = function (this: Store, ops, o) {
+    const update = { parallelism: 0, order: 'stop-first' } as const
+    return submit.call(
+      this,
+      ops.map((op) =>
+        op.op === 'service.update' && op.spec?.name === 'shop_app' ? { ...op, spec: { ...op.spec, update } } : op,
+      ),
+      o,
+    )
+  }
+  t.equal(await promiseBrokenBy('deploy good'), 'service')
+})
+
+t.test('an error that escapes from a verb breaks the promise of rest', async (t) => {
+  falsify(t, 'nodes.get', () => JSON.parse('{'))
+  t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })

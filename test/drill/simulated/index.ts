@@ -38,7 +38,7 @@ export async function shrink(seed: number, steps: readonly Step[]): Promise<read
   return steps
 }
 
-function yearOf(seed: number): readonly Step[] {
+export function yearOf(seed: number): readonly Step[] {
   const year = drawYear(seed)
   return Array.from({ length: stepsPerYear }, () => year.next().value)
 }

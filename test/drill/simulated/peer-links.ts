@@ -1,4 +1,5 @@
 /** A peer's pretended link pool, and the calls that its manager and its agent make over it. */
+import { once } from 'node:events'
 import type { AgentLink } from '../../../lib/agent/agent.js'
 import type { SessionApi } from '../../../lib/api/session.js'
 import type { Clock } from '../../../lib/base/clock.js'
@@ -70,7 +71,7 @@ export class PeerLinks implements Socket<Far> {
         return finding
       },
       // Gossip, logs, proxies and state machines take no part.
-      rows: { rows: () => [], async *watch() {}, ageMs: nothing },
+      rows: { rows: () => [], watch: noRows, ageMs: nothing },
       load: nothing,
       endpoints: () => [],
       async *localLogs() {},
@@ -132,6 +133,11 @@ export class PeerLinks implements Socket<Far> {
   }
 }
 
-export function unreachable(address: string): SkeinError {
+async function* noRows(signal: AbortSignal): AsyncGenerator<readonly never[]> {
+  if (!signal.aborted) await once(signal, 'abort')
+  yield []
+}
+
+function unreachable(address: string): SkeinError {
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached`, { address })
 }

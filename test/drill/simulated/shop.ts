@@ -54,7 +54,13 @@ export function stackOf(files: Files): Stack {
     // The report has the app's image.
     const image = `registry.test/${spec.task.image?.replace(/:.*/, '')}:${(wanted ?? app).version}`
     const labelled = wanted?.label && { container: { ...spec.task.container, labels: { [noteLabel]: wanted.label } } }
-    return { ...spec, ...(wanted && { mode: { replicas: wanted.replicas } }), task: { ...spec.task, image, ...labelled } }
+    // One probe in place of three takes as long to fail a container, and saves a tenth of a seed's cost.
+    const probed = spec.task.health && { health: { ...spec.task.health, intervalMs: 6_000, retries: 1 } }
+    return {
+      ...spec,
+      ...(wanted && { mode: { replicas: wanted.replicas } }),
+      task: { ...spec.task, image, ...labelled, ...probed },
+    }
   }
   const secrets = stack.secrets.map((secret) =>
     secret.name.includes('receipt_key') ? { ...secret, data: Buffer.from(app.secret ?? '') } : secret,
