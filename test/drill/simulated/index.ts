@@ -20,7 +20,6 @@ export interface Played {
   readonly broken: Broken | undefined
 }
 
-const stepsPerYear = 8
 /** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
 const inTurn = limited(1)
 
@@ -38,9 +37,10 @@ export async function shrink(seed: number, steps: readonly Step[]): Promise<read
   return steps
 }
 
+/** Short years are cheap, and most faults need one or two steps. Every tenth year is long, for those that build up. */
 export function yearOf(seed: number): readonly Step[] {
   const year = drawYear(seed)
-  return Array.from({ length: stepsPerYear }, () => year.next().value)
+  return Array.from({ length: seed % 10 === 0 ? 8 : 2 + (seed % 3) }, () => year.next().value)
 }
 
 async function playInWorld(world: World, steps: readonly Step[]): Promise<Played> {

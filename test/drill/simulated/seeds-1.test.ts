@@ -1,3 +1,3 @@
 import { holdSeeds } from './hold-seeds.js'
 
-holdSeeds(1, 50)
+holdSeeds(1, 100)

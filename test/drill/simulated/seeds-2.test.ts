@@ -1,3 +1,3 @@
 import { holdSeeds } from './hold-seeds.js'
 
-holdSeeds(51, 100)
+holdSeeds(101, 200)

@@ -1,3 +1,0 @@
-import { holdSeeds } from './hold-seeds.js'
-
-holdSeeds(101, 150)
