@@ -30,7 +30,12 @@ export class DataJudge {
     ] as const) {
       const writers = running.filter((each) => each.service === service)
       if (writers.length > 1) throw new BrokenPromise('data', `two writers run: ${writers.map(nameOf).join(' and ')}`)
-      if (writers[0] !== undefined) this.homes[errand] = writers[0].host.name
+      const [writer] = writers
+      if (writer === undefined) continue
+      const home = this.ledgers[errand].isLost ? undefined : this.homes[errand]
+      if (home !== undefined && home !== writer.host.name)
+        throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${home}`)
+      this.homes[errand] = writer.host.name
     }
     const db = running.find(({ service }) => service === 'db')
     if (db === undefined || this.#identified.has(db.id)) return

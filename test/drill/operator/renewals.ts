@@ -20,12 +20,15 @@ export async function found(operator: Operator): Promise<void> {
   await operator.waitForCluster()
 }
 
+const previousLevel = 4
+
 /** docs/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
 export async function upgrade(operator: Operator): Promise<void> {
   const { judge, site, story } = operator
   await saveCluster(operator)
-  const hasPath = ({ name }: Host): number => Number(name === judge.data.homes.cart)
-  const hosts = site.hosts.toSorted((a, b) => hasPath(a) - hasPath(b))
+  const { hosts } = site
+  const constraint = `node.name==${judge.data.homes.cart}`
+  await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host
     const repaired = judge.disturb('host', host.name)
@@ -38,6 +41,11 @@ export async function upgrade(operator: Operator): Promise<void> {
     await operator.waitForCluster()
     await operator.waitUntil('the shop answers', () => judge.findUnserved())
   }
+  await operator.waitUntil('the level has risen', async () => {
+    const { level } = (await operator.read<{ level?: number }>('status')) ?? {}
+    return level !== undefined && level > previousLevel ? undefined : `it is ${level}`
+  })
+  await operator.insist(['service', 'update', 'shop_cache', '--constraint-rm', constraint])
 }
 
 /** docs/backup.md. The shop returns to the files of the last backup. */
