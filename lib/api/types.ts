@@ -66,7 +66,8 @@ export interface WaitingCall extends Call {
 export interface ReplaceOptions extends WaitingCall {
   /**
    * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
-   * missing. It needs cluster level 5.
+   * missing; open TCP connections stay where they are. The write must not replace tasks, and the service's last rollout must have
+   * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
    */
   readonly takeFrom?: readonly string[]
 }

@@ -60,6 +60,9 @@ await t.test('a route moves in one write, so no request finds it missing', async
   const takeBack = (takeFrom: string[]) =>
     services.replace('m_blue', { ...green.spec, name: 'm_blue' }, blue.version, { takeFrom })
   await t.rejects(takeBack(['m_blue']), { code: 'ERR_SKEIN_PORT_IN_USE' }, 'only from the named services')
+  const risky = { ...green.spec, name: 'm_blue', task: { command: ['false'] } }
+  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /rollback/ }
+  await t.rejects(services.replace('m_blue', risky, blue.version, { takeFrom: ['m_green'] }), refusal)
   t.equal((await stack('deploy --prune', 'm', { next: { ...good, ...route } })).code, 0)
   const next = await services.get('m_next')
   const written = []

@@ -138,7 +138,7 @@ export class StackServices {
     }
   }
 
-  /** Moves routes and ports without a gap. Below level 5, and between services that both give and take, two writes move them. */
+  /** Moves routes and ports without a gap. Two writes move them below level 5, to a service that also gives, or with a change of its tasks. */
   async #takeOver(holders: readonly Service[]): Promise<void> {
     const [cluster, { call }] = [await this.#session.cluster(), this.#session]
     if (((await cluster.clusterStatus(call)).level ?? 1) < 5) return
@@ -146,7 +146,13 @@ export class StackServices {
     for (const [name, { spec }] of this.#changes) {
       const current = this.#current.get(name)
       if (current === undefined || names.includes(name) || !this.#isIncomplete(name)) continue
-      const written = await cluster.services.replace(current.id, spec, current.version, { ...call, takeFrom: names })
+      const written = await cluster.services
+        .replace(current.id, spec, current.version, { ...call, takeFrom: names })
+        .catch((error: unknown) => {
+          if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'takeFrom') return undefined
+          throw error
+        })
+      if (written === undefined) continue
       this.#current.set(name, written)
       this.#outcomes.add(written)
       this.#complete.add(name)

@@ -9,8 +9,10 @@ import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
 import { scaledMode } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
+import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget } from '../../orchestrator/index.js'
+import { decide } from '../../store/decide.js'
 import { resolveService, transact } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
@@ -55,7 +57,7 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       await pauseIfLarge(spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([...releases(view(), takeFrom, spec), update, ...newDeploy(view(), record.id, spec), ...adopted], head)
+      await submit([...releases(view(), takeFrom, record, spec), update, ...newDeploy(view(), record.id, spec), ...adopted], head)
       return shown(record.id)
     },
     'services.restart': async ({ ref }, head) => {
@@ -88,10 +90,11 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
 }
 
 /** Takes from the holders what `spec` wants. A holder that has none of it stays as it is. */
-function releases(view: View, holders: readonly string[], spec: ServiceSpec): readonly Op[] {
+function releases(view: View, holders: readonly string[], taker: ServiceRecord, spec: ServiceSpec): readonly Op[] {
   if (holders.length === 0) return []
   if (levelOf(view.cluster) < 5)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
+  refuseRollout(view, taker, spec)
   const wanted = claimsOf(spec)
   return [...new Set(holders.map((ref) => resolveService(view, ref)))].flatMap(
     ({ id, spec: held, specVersion, version }): Op[] => {
@@ -99,6 +102,14 @@ function releases(view: View, holders: readonly string[], spec: ServiceSpec): re
       return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
     },
   )
+}
+
+/** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
+function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
+  const [write] = decide(view, [{ op: 'service.update', id, spec }])
+  if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
+  const words = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'takeFrom' })
 }
 
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
