@@ -23,9 +23,12 @@ async function explain({ tasks }: Pick<Cluster, 'tasks'>, { id }: Service, call:
   try {
     const task = firstMissing((await tasks.list({ service: id }, call)).items)
     if (task === undefined) return undefined
-    return task.away && task.observed === 'running'
-      ? `${task.name} is on ${task.nodeName}, which is down`
-      : (await tasks.why(task.id, call)).text
+    if (task.away && task.observed === 'running') return `${task.name} is on ${task.nodeName}, which is down`
+    const { text, history } = await tasks.why(task.id, call)
+    // A task that waits for its restart says only that. The attempt before it has the cause.
+    const failed = [task, ...history.slice(0, 1)].find(({ observed }) => observed === 'failed' || observed === 'rejected')
+    if (failed === undefined) return text
+    return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id})`
   } catch (error) {
     // The task or its service has been removed since the list was made.
     if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined

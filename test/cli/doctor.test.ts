@@ -212,6 +212,9 @@ t.test('doctor names the services that lack tasks, with the reason, and still le
     '○ services      web runs 0 of 1: waits for app',
     '○ services      app runs 1 of 2: app.2 is on m1, which is down',
   ])
+  world.state.why = { text: 'db.1 waits 5 s', history: [fakeTask('db', 1, { observed: 'failed', why: 'exited with code 1' })] }
+  await run(world, 'doctor')
+  t.match(world.out(), 'db.1 waits 5 s; the last attempt: exited with code 1 (skein task logs id-db.1.1)')
 })
 
 t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away already', async (t) => {
