@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { parseSteps, type Step } from './steps.js'
@@ -46,8 +46,12 @@ export function readArguments(args: readonly string[], cwd: string, drawnSeed: n
   const path = (given: string | undefined): string | undefined => given && resolve(cwd, given)
   for (const name of ['release', 'engine'] as const)
     if (!existsSync(path(values[name]) ?? '.')) throw new Error(`--${name}: ${values[name]} does not exist`)
-  const stepsFile = path(values.steps)
-  const stepsText = stepsFile && existsSync(stepsFile) ? readFileSync(stepsFile, 'utf8') : values.steps
+  const stepsFile = path(values.steps) || undefined
+  // No step has a dot or a slash.
+  const isFile = stepsFile !== undefined && (existsSync(stepsFile) || /^[^\s;]*[./]\S*$/.test(values.steps ?? ''))
+  if (isFile && !statSync(stepsFile, { throwIfNoEntry: false })?.isFile())
+    throw new Error(`--steps: ${values.steps} is not a file`)
+  const stepsText = isFile ? readFileSync(stepsFile, 'utf8') : values.steps
   return {
     seed: number('seed', drawnSeed, /^\d{1,15}$/, 'a whole number from 0'),
     seeds: number('seeds', 1, /^[1-9]\d{0,8}$/, 'a whole number from 1'),

@@ -45,6 +45,8 @@ t.test('a complaint counts only if it names the disturbed host, a needed service
     ['○ disks  h2 has 1 GiB free', 'page', false],
     ['○ services  shop_db runs 0 of 1', 'order', true],
     ['○ services  shop_db runs 0 of 1', 'cart', false],
+    ['○ services  shop_web runs 1 of 2', 'order', false],
+    ['○ log  h1 takes 109 ms to write and sync', 'page', false],
     ['quorum ✖ 1 of 3 managers reachable', 'page', true],
     ['✖ quorum  2 of 3 managers answer', 'page', false],
   ] as const)

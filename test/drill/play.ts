@@ -59,7 +59,7 @@ export class Year {
     this.#story.tell(`step ${this.played.push(step)}: ${formatStep(step)}`)
     const { action, meanwhile } = step
     const scene = await this.#setScene(operator, meanwhile === undefined ? [action] : [action, meanwhile.action])
-    this.judge.holdsSockets = holdsSockets(action)
+    this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     const second = meanwhile && sleep(meanwhile.afterSeconds * 1_000).then(() => playFault(operator, meanwhile.action, scene))
     const [followUp] = await Promise.all([playAction(operator, action, scene), second])
     await operator.waitForCluster()

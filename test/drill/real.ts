@@ -40,9 +40,9 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
       ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
       : failure && `THE DRILL FAILED: ${failure.stack}`
   story.tell(verdict ?? `all promises held: ${summary}`)
+  const replay = `npm run drill -- ${flagsOf(asked)}--steps '${year.played.map(formatStep).join('; ')}'`
+  if (failure !== undefined) story.tell(`replay: ${replay}`)
   story.end()
-  if (failure !== undefined)
-    console.log(`\nreplay: npm run drill -- ${flagsOf(asked)}--steps '${year.played.map(formatStep).join('; ')}'`)
   const out = asked.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
   if (out !== undefined) await keepLogs(site, story, out)
   return failure === undefined

@@ -67,6 +67,7 @@ t.test('the command line refuses what it would otherwise ignore', async (t) => {
     ['--seeds 5', /needs --simulated/],
     ['--simulated --minutes 1', /cannot be used with --simulated/],
     ['--minutes 1 --steps backup', /not both/],
+    ['--steps lost.steps', /is not a file/],
     ['--release old.tgz', /does not exist/],
   ] as const)
     t.throws(() => read(line), { message }, line)

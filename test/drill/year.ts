@@ -6,13 +6,14 @@ import { type Change, type Fault, type Step, targets } from './steps.js'
 export function* drawYear(seed: number): Generator<Step, never> {
   const dice = new Dice(seed)
   if (dice.below(3) === 0) yield { action: { kind: 'upgrade' } }
-  const [change, fault] = [dice.deck(changes), dice.deck(faults)]
+  // Overlapping faults have their own deck, so that two of one kind can meet.
+  const [change, fault, second] = [dice.deck(changes), dice.deck(faults), dice.deck(faults)]
   for (;;) {
     const share = dice.below(100)
     if (share < 4) yield { action: { kind: 'restore' } }
     else if (share < 38) yield { action: change() }
     else if (share < 58) yield { action: fault() }
-    else yield { action: share < 86 ? change() : fault(), meanwhile: { afterSeconds: dice.below(9), action: fault() } }
+    else yield { action: share < 86 ? change() : fault(), meanwhile: { afterSeconds: dice.below(9), action: second() } }
   }
 }
 

@@ -22,7 +22,12 @@ export async function complaintsOf(desk: Host, words: readonly string[]): Promis
 export function namesCause(complaints: readonly string[], errand: Errand, disturbances: readonly Disturbance[]): boolean {
   const hosts = disturbances.flatMap(({ host }) => host ?? [])
   const services = ['app', 'api', 'web', 'front', ...(errand === 'order' ? ['db'] : []), ...(errand === 'cart' ? ['cache'] : [])]
-  const causes = [...hosts, ...services.map((service) => `shop_${service}`), 'no quorum', '[01] of 3 managers']
+  const causes = [
+    ...hosts,
+    ...services.map((service) => `shop_${service} (runs 0|has no healthy)`),
+    'no quorum',
+    '[01] of 3 managers',
+  ]
   const pattern = new RegExp(`\\b(${causes.join('|')})\\b`)
-  return complaints.some((line) => pattern.test(line))
+  return complaints.some((line) => pattern.test(line) && !/^. (log|clocks|certificates|releases) /.test(line))
 }

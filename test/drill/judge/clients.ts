@@ -27,6 +27,8 @@ export interface Witness {
   readonly ledgers: Readonly<Record<'order' | 'cart', Ledger>>
   /** Whether a WebSocket stays open for ever, or is replaced after a few seconds. */
   holdsSockets(): boolean
+  /** The other end has closed a WebSocket. */
+  lostSocket(door: Door): void
   failed(failure: Failure): void
   recovered(last: Failure): void
 }
@@ -99,6 +101,7 @@ export class Client {
   async #ping(): Promise<void> {
     const signal = AbortSignal.timeout(patienceMs)
     if (!this.#witness.holdsSockets() && performance.now() - this.#socketSinceMs > visitMs) this.#socket?.close()
+    else if (this.#socket?.readyState === WebSocket.CLOSED && this.failure === undefined) this.#witness.lostSocket(this.door)
     try {
       if (this.#socket?.readyState !== WebSocket.OPEN) {
         this.#socket = new WebSocket(`ws://${this.door.address}/api/live`, { headers: { host: shopHost } })

@@ -4,16 +4,19 @@ import type { Host } from '../site/host.js'
 import type { HostName } from '../steps.js'
 import { BrokenPromise, type Story, secondsOf, timeOf } from '../story.js'
 import { candourMs, complaintsOf, namesCause, questionsOn } from './candour.js'
-import { Client } from './clients.js'
+import { Client, type Door } from './clients.js'
 import { nameOf, runningOn } from './containers.js'
 import { DataJudge } from './data.js'
 import { type Disturbance, deadlineOf, errands, type Failure } from './gaps.js'
 
 const lookMs = 1_000
+/** docs/ports.md */
+const drainMs = 30_000
 
 export class Judge {
   readonly data: DataJudge
-  holdsSockets = true
+  /** Since when the clients keep their WebSockets open. Undefined while they replace them. */
+  holdsSocketsSinceMs: number | undefined
   readonly #hosts: readonly Host[]
   readonly #story: Story
   readonly #clients: readonly Client[]
@@ -27,7 +30,8 @@ export class Judge {
     this.data = new DataJudge(hosts)
     const witness = {
       ledgers: this.data.ledgers,
-      holdsSockets: () => this.holdsSockets,
+      holdsSockets: () => this.holdsSocketsSinceMs !== undefined,
+      lostSocket: ({ name }: Door) => this.#judgeLostSocket(name),
       failed: (failure: Failure) => this.#judgeFailure(failure),
       recovered: (last: Failure) => this.#tellGap(last),
     }
@@ -54,7 +58,7 @@ export class Judge {
     const disturbance = { kind, ...(host && { host }), startMs: performance.now(), repairedMs: Infinity }
     this.#disturbances.push(disturbance)
     return () => {
-      disturbance.repairedMs = performance.now()
+      disturbance.repairedMs = Math.min(disturbance.repairedMs, performance.now())
     }
   }
 
@@ -71,11 +75,29 @@ export class Judge {
 
   #judgeFailure(failure: Failure): void {
     this.#failures++
+    // The update of the database has one gap, however long its command waits.
+    const [only, second] = this.#disturbances
+    if (only?.kind === 'database' && second === undefined) only.repairedMs = Math.min(only.repairedMs, failure.gapStartMs)
     const deadlineMs = deadlineOf(failure, this.#disturbances, this.data.homes)
     if (failure.startMs <= deadlineMs) return
     const what = `${failure.errand} through ${failure.door} failed at ${timeOf(failure.startMs)} (${failure.text})`
     const why = deadlineMs === -Infinity ? 'and no fault explains it' : `but had to work again from ${timeOf(deadlineMs)} on`
     throw new BrokenPromise('service', `${what}, ${why}`)
+  }
+
+  /** Requests are too brief to show whether a task is drained before its stop signal. A held WebSocket shows it. */
+  #judgeLostSocket(door: HostName): void {
+    const heldMs = performance.now() - (this.holdsSocketsSinceMs ?? -Infinity)
+    if (this.#disturbances.length === 0 && heldMs < drainMs)
+      throw new BrokenPromise(
+        'service',
+        `the WebSocket through ${door} was closed ${secondsOf(heldMs)} into the step, before its drain time`,
+      )
+  }
+
+  /** There may be no peer to ask then. */
+  get #isRestoring(): boolean {
+    return this.#disturbances.some(({ kind, repairedMs }) => kind === 'cluster' && repairedMs === Infinity)
   }
 
   #tellGap({ errand, door, gapStartMs, endMs, text }: Failure): void {
@@ -100,13 +122,14 @@ export class Judge {
   async #watchCandour(): Promise<void> {
     const explained = new Set<number | undefined>()
     const isOpen = ({ failure }: Client): boolean =>
-      failure !== undefined && failure.endMs - failure.gapStartMs > candourMs && !explained.has(failure.gapStartMs)
+      !this.#isRestoring &&
+      failure !== undefined &&
+      failure.endMs - failure.gapStartMs > candourMs &&
+      !explained.has(failure.gapStartMs)
     for (; !this.#closing.signal.aborted; await sleep(lookMs)) {
       const client = this.#clients.find(isOpen)
       const desk = this.#hosts.find(({ name }) => this.#disturbances.every(({ host }) => host !== name))
-      // During a restore there may be no peer to ask.
-      const isRestoring = this.#disturbances.some(({ kind, repairedMs }) => kind === 'cluster' && repairedMs === Infinity)
-      if (client === undefined || desk === undefined || isRestoring) continue
+      if (client === undefined || desk === undefined) continue
       for (const words of questionsOn(client.errand, client.door)) {
         if (!isOpen(client)) break
         const complaints = await complaintsOf(desk, words)

@@ -76,6 +76,8 @@ function deployAgain(operator: Operator): FollowUp {
   return async () => {
     const output = await operator.deploy(operator.shop, '--prune')
     if (output.code !== 0) throw new BrokenPromise('rest', `all is repaired, and a deploy of the good files exits ${output.code}`)
+    const difference = await findDifference(operator.shop, operator.site.hosts)
+    if (difference !== undefined) throw new BrokenPromise('truth', `the deploy exited 0, but ${difference}`)
   }
 }
 
@@ -86,6 +88,7 @@ function expectSuccess({ code }: Output, { isTroubled }: Scene): void {
 async function deployBad(operator: Operator, next: Shop, scene: Scene, ...flags: readonly string[]): Promise<FollowUp> {
   const { code } = await operator.deploy(next, ...flags)
   if (code === 0) throw new BrokenPromise('truth', 'the deploy of a version that cannot work exited 0')
+  operator.mayBeRolledBack = true
   const isRenamed = next.names !== operator.shop.names
   if (code !== 3 && !isRenamed && !scene.isTroubled) throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
   // Exit code 3 says that the rollback is done, so the operator does nothing more.
@@ -95,9 +98,12 @@ async function deployBad(operator: Operator, next: Shop, scene: Scene, ...flags:
 async function updateDatabase(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
   const repaired = operator.judge.disturb('database')
   const followUp = await deployGood(operator, next, scene)
-  if (followUp !== undefined) return () => followUp().then(repaired)
   repaired()
-  return undefined
+  if (followUp === undefined) return undefined
+  return () => {
+    const repairedLater = operator.judge.disturb('database')
+    return followUp().then(repairedLater)
+  }
 }
 
 async function rename(operator: Operator, { service, version }: Change & { kind: 'rename' }, scene: Scene): Promise<FollowUp> {
@@ -113,8 +119,8 @@ async function rename(operator: Operator, { service, version }: Change & { kind:
 async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   const { shop, earlierApps } = operator
   const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`])
-  // There is no earlier version, or an automatic rollback was the last change. Nothing may change then.
-  if (output.code === 1 && !scene.isTroubled) return undefined
+  const mayBeRefused = earlierApps.length === 0 || operator.mayBeRolledBack
+  if (mayBeRefused && output.code === 1 && output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
 }
@@ -122,11 +128,19 @@ async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
 async function pause(operator: Operator, seconds: number, scene: Scene): Promise<FollowUp> {
   const next = { ...operator.shop, app: await operator.release('good') }
   const service = `shop_${next.names.app}`
+  const before = (await runningOn(scene.quietHosts)).map(({ id }) => id)
   let output = await operator.deploy(next, '--detach')
-  // The first new task has started by then, and the last has not.
-  await sleep(3_000)
+  const hasBegun = async (): Promise<boolean> => {
+    const running = await runningOn(scene.quietHosts)
+    return scene.isTroubled || running.some(({ service, id }) => service === next.names.app && !before.includes(id))
+  }
+  if (output.code === 0)
+    await operator.waitUntil('a new container runs', async () => ((await hasBegun()) ? undefined : 'none does'))
   if (output.code === 0) output = await operator.skein(['rollout', 'pause', service])
   await sleep(seconds * 1_000)
+  const { rollout } = (await operator.read<{ rollout?: { phase: string } }>('service', 'inspect', service)) ?? {}
+  if (output.code === 0 && rollout !== undefined && rollout.phase !== 'paused')
+    throw new BrokenPromise('truth', `the pause exited 0, but the rollout is ${rollout.phase}`)
   if (output.code === 0) output = await operator.skein(['rollout', 'resume', service])
   return conclude(operator, next, output, scene)
 }

@@ -26,6 +26,8 @@ export class Operator {
   shop: Shop
   /** The earlier good versions of the app under its present name, oldest first. */
   earlierApps: App[] = []
+  /** The app's last update may have been rolled back by skein, which then refuses a plain rollback. */
+  mayBeRolledBack = false
   backup: { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[] } | undefined
   /** `orders` were acknowledged before the dump began. */
   dump: { readonly sql: string; readonly orders: readonly string[] } | undefined
@@ -55,6 +57,7 @@ export class Operator {
 
   /** Records that `shop` has replaced what ran. */
   adopt(shop: Shop): void {
+    if (shop.app !== this.shop.app) this.mayBeRolledBack = false
     if (shop.names.app !== this.shop.names.app) this.earlierApps = []
     else if (shop.app !== this.shop.app) this.earlierApps.push(this.shop.app)
     this.shop = shop
@@ -102,6 +105,12 @@ export class Operator {
       }
       await sleep(1_000)
     }
+  }
+
+  waitForPeer(): Promise<void> {
+    return this.waitUntil(`the peer of ${this.desk.name} runs`, async () =>
+      (await this.read('status')) ? undefined : this.desk.peer.lastWords,
+    )
   }
 
   /** Waits until three managers are ready and vote. `skein doctor` says so too, but runs containers on every host. */

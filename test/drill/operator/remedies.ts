@@ -33,6 +33,7 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
     await desk.peer.stop()
     await operator.skein(['raft', 'recover', peerDir, '--yes'], { asPeer: true })
     desk.peer.start()
+    await operator.waitForPeer()
     repaired()
     recoveries.delete(operator)
   }
@@ -65,7 +66,8 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     if (command === undefined) return advice
     operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()
-    isAdvised = (await operator.skein(command)).code === 0
+    // Where skein cannot know the node, the operator does.
+    isAdvised = (await operator.skein(command.map((word) => (word === 'NODE' ? (data.homes[errand] ?? word) : word)))).code === 0
     return 'the remedy failed'
   })
 }

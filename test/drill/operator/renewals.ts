@@ -11,7 +11,7 @@ export async function found(operator: Operator): Promise<void> {
   const { desk, site } = operator
   desk.join = undefined
   desk.peer.start()
-  await operator.waitUntil('the first peer runs', async () => ((await operator.read('status')) ? undefined : desk.peer.lastWords))
+  await operator.waitForPeer()
   const join = (await operator.insist(['invite', 'manager', '--quiet'])).stdout.trim()
   for (const host of site.hosts.filter((each) => each !== desk)) {
     host.join = join
@@ -61,6 +61,7 @@ export async function restore(operator: Operator): Promise<void> {
   if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
   operator.shop = backup.shop
   operator.earlierApps = [...backup.earlierApps]
+  operator.mayBeRolledBack = true
   await found(operator)
   await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
   repaired()

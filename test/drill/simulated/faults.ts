@@ -40,6 +40,9 @@ export async function inflict(operator: Operator, fault: Fault, host: Host): Pro
   }
 }
 
+/** Both lost hosts wait for one restore, which joins all hosts. */
+const restoring = new WeakSet<Operator>()
+
 /** Removes the old node and joins again. After the loss of two voters only a restore helps. */
 async function replaceNode(operator: Operator, host: Host): Promise<void> {
   const { world, terminal } = operator
@@ -49,8 +52,12 @@ async function replaceNode(operator: Operator, host: Host): Promise<void> {
   await operator.until(async () => {
     if (!isDue()) return undefined
     const lost = world.hosts.filter(({ directory }) => directory === undefined)
-    if (lost.length > 1 && world.leader === undefined) {
-      if (lost[0] === host) await restoreCluster(operator)
+    if (restoring.has(operator) || (lost.length > 1 && world.leader === undefined)) {
+      if (!restoring.has(operator)) {
+        restoring.add(operator)
+        await restoreCluster(operator)
+        restoring.delete(operator)
+      }
       return isDue() ? 'two managers are lost' : undefined
     }
     const { isDone, error } = await terminal.run(`node rm ${host.name}`)
