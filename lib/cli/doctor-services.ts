@@ -1,6 +1,6 @@
 /** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
 import type { Call, Cluster, Service, Task } from '../api/types.js'
-import { isSkeinError } from '../base/errors.js'
+import { SkeinError } from '../base/errors.js'
 import { type Finding, listOf } from './doctor.js'
 
 /** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
@@ -30,8 +30,8 @@ async function explain({ tasks }: Pick<Cluster, 'tasks'>, { id }: Service, call:
     if (failed === undefined) return text
     return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id})`
   } catch (error) {
-    // The task or its service has been removed since the list was made.
-    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+    // The task may be gone by now, or the quorum. The other findings still count.
+    if (error instanceof SkeinError && error.code !== 'ERR_SKEIN_ABORTED') return undefined
     throw error
   }
 }
