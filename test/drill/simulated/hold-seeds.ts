@@ -1,17 +1,18 @@
 /** The test of a range of seeds. CI's seeds are spread over two files, so that each file ends well within its time limit. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { formatStep } from '../steps.js'
-import { shrink, simulate } from './index.js'
 
+/** The seeds run in a process of their own, because tap's hooks on promises and the source maps would double their time. */
 export function holdSeeds(first: number, last: number): void {
-  t.test(`seeds ${first} to ${last} break no promise`, { timeout: 240_000 }, async (t) => {
-    for (let seed = first; seed <= last; seed++) {
-      const { steps, broken } = await simulate({ seed })
-      if (t.equal(broken, undefined, `seed ${seed}`)) continue
-      const least = await simulate({ seed, steps: await shrink(seed, steps) })
-      const replay = `npm run drill -- --simulated --seed ${seed} --steps '${least.steps.map(formatStep).join('; ')}'`
-      t.fail(replay, { story: least.story.join('\n') })
-      return
-    }
+  t.setTimeout(290_000)
+  t.test(`seeds ${first} to ${last} break no promise`, { timeout: 290_000 }, async (t) => {
+    const main = fileURLToPath(new URL('../main.js', import.meta.url))
+    const drill = spawn(process.execPath, [main, '--simulated', '--seed', `${first}`, '--seeds', `${last - first + 1}`])
+    const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
+    t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })
+    t.ok(story.includes(`all promises held: seeds ${first} to ${last}`))
   })
 }
