@@ -55,6 +55,8 @@ await t.test('a route moves in one write, so no request finds it missing', async
   const route = { 'x-skein-routes': ['moving.test'] }
   await stack('deploy', 'm', { blue: { ...good, ...route }, green: good })
   await stack('deploy', 'm', { blue: good, green: { ...good, ...route } })
+  // With a port of their own, the tasks need no change to take a route.
+  await services.update('m_blue', (spec) => ({ ...spec, ports: [{}] }), { wait: true })
   const [blue, green] = [await services.get('m_blue'), await services.get('m_green')]
   const since = (await services.list()).version
   const takeBack = (takeFrom: string[]) =>
