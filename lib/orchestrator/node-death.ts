@@ -33,10 +33,10 @@ type Restart = Pick<ResolvedServiceSpec['restart'], 'delayMs' | 'attemptsMax'>
 
 /** True when the task's node died, or was lost, with the task on it; false when the node shut down gracefully. */
 export function diedWithNode(view: View, task: Task): boolean {
-  if (isTerminal(task.observed)) return endedWithNode(task)
+  // A task that was still waiting to start cannot have killed the node, or its engine.
+  if (isTerminal(task.observed)) return endedWithNode(task) && (task.startAfterMs ?? 0) <= task.observedAtMs
   const node = nodeOf(view, task)
   if (node?.state !== 'down' || node.message === stoppedNodeMessage || node.message === keptNodeMessage) return false
-  // A task that was still waiting to start cannot have killed the node.
   return task.desired !== 'ready' && (task.startAfterMs ?? 0) <= node.stateAtMs
 }
 

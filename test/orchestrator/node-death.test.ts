@@ -1,5 +1,5 @@
 import t from 'tap'
-import { restartedMessage, stoppedMessage, type Task } from '../../lib/model/task.js'
+import { engineLostMessage, restartedMessage, stoppedMessage, type Task } from '../../lib/model/task.js'
 import { delayText, newTry, slotEnd, waitsFor } from '../../lib/orchestrator/index.js'
 import { deathsText } from '../../lib/orchestrator/node-death.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
@@ -57,6 +57,21 @@ t.test('a task that takes its node with it is moved at once the first time, then
     undefined,
     'only the newest attempt has the explanation',
   )
+})
+
+t.test('attempts that an absent engine ends during their delay do not lengthen it', async (t) => {
+  const cluster = new BenchCluster()
+  cluster.node('a')
+  const web = cluster.service('web', { restart: { delayMs: 5_000 } })
+  const starts = Array.from({ length: 6 }, () => {
+    cluster.settle()
+    cluster.nowMs += 500
+    cluster.observe(newest(cluster, web), 'failed', engineLostMessage)
+    cluster.settle()
+    return newest(cluster, web).startAfterMs
+  })
+  t.same(starts.slice(1), Array(5).fill(starts[1]))
+  t.ok(starts[1], 'the second death has its delay')
 })
 
 t.test('nodes that die after a minute or more are no fault of the task', async (t) => {
