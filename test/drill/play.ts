@@ -9,7 +9,7 @@ import { playFault } from './operator/faults.js'
 import { Operator } from './operator/operator.js'
 import { found, restore, upgrade } from './operator/renewals.js'
 import type { Site } from './site/site.js'
-import { type Action, formatStep, type HostName, isFault, type Step } from './steps.js'
+import { type Action, formatStep, type HostName, isFault, type Step, secondsBeforeRejoin } from './steps.js'
 import { BrokenPromise, type Story } from './story.js'
 
 export class Year {
@@ -60,6 +60,7 @@ export class Year {
     const { action, meanwhile } = step
     const scene = await this.#setScene(operator, meanwhile === undefined ? [action] : [action, meanwhile.action])
     this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
+    operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     const second = meanwhile && sleep(meanwhile.afterSeconds * 1_000).then(() => playFault(operator, meanwhile.action, scene))
     const [followUp] = await Promise.all([playAction(operator, action, scene), second])
     await operator.waitForCluster()

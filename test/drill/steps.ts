@@ -98,6 +98,14 @@ export function isFault(action: Action): action is Fault {
   return action.kind in faultWords
 }
 
+/**
+ * How long the operator waits before replacing a destroyed host. With two destroyed disks, both are lost before the first repair.
+ * Otherwise the second could be one of only two voters, and the host that has just joined would have to join once more.
+ */
+export function secondsBeforeRejoin({ action, meanwhile }: Step): number {
+  return action.kind === 'reinstall' && meanwhile?.action.kind === 'reinstall' ? meanwhile.afterSeconds + 1 : 0
+}
+
 export function formatStep({ action, meanwhile }: Step): string {
   const first = formatAction(action)
   return meanwhile === undefined ? first : `${first} + ${meanwhile.afterSeconds}s ${formatAction(meanwhile.action)}`

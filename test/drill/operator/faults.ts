@@ -72,6 +72,7 @@ async function reinstall(operator: Operator, host: Host): Promise<void> {
   const lost = (['order', 'cart'] as const).filter((errand) => homes[errand] === host.name)
   for (const errand of lost) ledgers[errand].isLost = true
   host.disk.wipe()
+  await sleep(operator.rejoinAfterMs)
   await host.switchOn()
   await rejoin(operator, host)
   await replaceData(operator, lost)

@@ -31,6 +31,8 @@ export class Operator {
   backup: { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[] } | undefined
   /** `orders` were acknowledged before the dump began. */
   dump: { readonly sql: string; readonly orders: readonly string[] } | undefined
+  /** A host that this step destroys stays away at least this long. */
+  rejoinAfterMs = 0
   readonly #images: ShopImages
   #edits = 0
 

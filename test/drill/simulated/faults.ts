@@ -34,7 +34,7 @@ export async function inflict(operator: Operator, fault: Fault, host: Host): Pro
     case 'reinstall': {
       const repair = host.cutPower()
       host.destroyDisk()
-      await repairAfter(world.time.between(2_000, 10_000), repair)
+      await repairAfter(Math.max(operator.rejoinAfterMs, world.time.between(2_000, 10_000)), repair)
       return await replaceNode(operator, host)
     }
   }

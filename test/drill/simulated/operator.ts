@@ -1,7 +1,16 @@
 /** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
-import { type Action, formatAction, formatStep, type HostName, isFault, type Step, type Target } from '../steps.js'
+import {
+  type Action,
+  formatAction,
+  formatStep,
+  type HostName,
+  isFault,
+  type Step,
+  secondsBeforeRejoin,
+  type Target,
+} from '../steps.js'
 import { change } from './changes.js'
 import { inflict } from './faults.js'
 import type { Host } from './host.js'
@@ -28,6 +37,8 @@ export class Operator {
   wanted: Files | undefined
   backup: { readonly bytes: Uint8Array; readonly files: Files; readonly wanted: Files | undefined } | undefined
   weather: 'calm' | 'stormy' = 'calm'
+  /** A host that this step destroys stays away at least this long. */
+  rejoinAfterMs = 0
 
   constructor(world: World, spareKeys: PlannedFounder[]) {
     this.world = world
@@ -40,6 +51,7 @@ export class Operator {
     this.world.tell(`STEP ${formatStep(step)}`)
     this.world.judge.service.begin(step)
     this.weather = meanwhile === undefined ? 'calm' : 'stormy'
+    this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#act(meanwhile.action))
     await Promise.all([this.#act(action), later])
     await this.settle()
