@@ -113,9 +113,12 @@ function endedSince({ version, updatedAtMs }: Service, task: Task): boolean {
   return task.version > version && task.observedAtMs >= updatedAtMs
 }
 
-/** The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay. */
-function stillAhead({ startAfterMs }: Task, nowMs: number): number | undefined {
-  return startAfterMs !== undefined && startAfterMs > nowMs ? startAfterMs : undefined
+/**
+ * The task's start time, if still in the future. Its replacement inherits that time, so losing a node does not skip a delay.
+ * A task that was let start early, after a failed pull had worked at last, has no delay left.
+ */
+function stillAhead({ desired, startAfterMs }: Task, nowMs: number): number | undefined {
+  return desired !== 'running' && startAfterMs !== undefined && startAfterMs > nowMs ? startAfterMs : undefined
 }
 
 /**

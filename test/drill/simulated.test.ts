@@ -90,3 +90,8 @@ t.test('an error that escapes from a verb breaks the promise of rest', async (t)
   falsify(t, 'nodes.get', () => JSON.parse('{'))
   t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })
+
+t.test('a task that started early after failed pulls passes no delay on to its replacement', async (t) => {
+  const steps = parseSteps('reinstall leader + 0s registry-away 30s; restart-peer cache stop-tasks')
+  t.equal((await simulate({ seed: 4562, steps })).broken, undefined)
+})
