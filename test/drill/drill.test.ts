@@ -19,5 +19,5 @@ t.test('the shop keeps its five promises through the fixed steps', { skip, timeo
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
   t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })
-  t.ok(/all promises held: 5 steps/.test(story))
+  t.ok(/all promises held: 6 steps/.test(story))
 })
