@@ -61,6 +61,7 @@ async function replaceNode(operator: Operator, host: Host): Promise<void> {
       return isDue() ? 'two managers are lost' : undefined
     }
     const { isDone, error } = await terminal.run(`node rm ${host.name}`)
+    if (restoring.has(operator)) return 'the restore joins the host'
     if (isDue() && (isDone || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) && (await joinAgain(operator, host))) return undefined
     await operator.sleep(2_000)
     return `${host.name} cannot be replaced`
