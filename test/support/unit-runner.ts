@@ -1,7 +1,8 @@
 /** Runs a unit file as systemd would, inside a lab: with its user, groups, capabilities, `KillMode` and `ExecStopPost`. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { chownSync, mkdirSync } from 'node:fs'
+import { processesOfUser, signal } from './processes.js'
 import { UnitFile } from './unit-file.js'
 
 export class UnitRunner {
@@ -46,14 +47,8 @@ export class UnitRunner {
     return [...this.file.rights, ...this.file.words(key)]
   }
 
-  /** The user's processes stand for the unit's control group. The lab's /proc shows no process outside the lab. */
-  #signalAll(signal: NodeJS.Signals): void {
-    for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-      try {
-        if (readFileSync(`/proc/${pid}/status`, 'utf8').includes(`\nUid:\t${this.file.user}\t`)) process.kill(Number(pid), signal)
-      } catch {
-        // The process has ended meanwhile.
-      }
-    }
+  /** The user's processes stand for the unit's control group. */
+  #signalAll(name: NodeJS.Signals): void {
+    signal(processesOfUser(this.file.user), name)
   }
 }

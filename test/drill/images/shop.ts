@@ -1,16 +1,15 @@
 /** What the shop's Dockerfile adds to the image `node`, and the ways in which a release can go wrong. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parse } from 'yaml'
+import { projectDir } from '../site/software.js'
 import type { Files } from './layer.js'
 import { node } from './node.js'
 import type { Settings } from './registry.js'
 
 export type Behaviour = 'good' | 'crashing' | 'never-healthy' | 'slow'
 
-const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const example = join(root, 'examples', 'shop')
+const example = join(projectDir, 'examples', 'shop')
 
 /** Modules that run before the server. Process 1 ignores a SIGTERM for which it has no listener. */
 const preludes: Record<Exclude<Behaviour, 'good'>, string> = {
@@ -41,10 +40,10 @@ export function publicNames(): Record<'postgres' | 'redis' | 'nginx' | 'node', s
 export function appFiles(): Files {
   const sources = readdirSync(example).filter((name) => name.endsWith('.mjs') || name === 'package.json')
   const packages = new Set(dependenciesOf(example))
-  for (const name of packages) for (const next of dependenciesOf(join(root, 'node_modules', name))) packages.add(next)
+  for (const name of packages) for (const next of dependenciesOf(join(projectDir, 'node_modules', name))) packages.add(next)
   return Object.fromEntries([
     ...sources.map((name) => [`/app/${name}`, { copy: join(example, name) }]),
-    ...[...packages].map((name) => [`/app/node_modules/${name}`, { copy: join(root, 'node_modules', name) }]),
+    ...[...packages].map((name) => [`/app/node_modules/${name}`, { copy: join(projectDir, 'node_modules', name) }]),
   ])
 }
 

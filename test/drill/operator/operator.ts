@@ -14,8 +14,6 @@ import { type App, checkOut, type Shop, shopDir } from './shop.js'
 /** Covers the longest outage of a second fault and the 45 s after it. Only a cluster that is stuck takes longer. */
 const patienceMs = 150_000
 
-type CommandOptions = HostRunOptions & { readonly on?: Host }
-
 export class Operator {
   readonly site: Site
   readonly judge: Judge
@@ -72,17 +70,17 @@ export class Operator {
   }
 
   /** Runs a command and tells its end. Of a failure it tells the last words too. */
-  async skein(words: readonly string[], { on = this.desk, ...options }: CommandOptions = {}): Promise<Output> {
+  async skein(words: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
-    this.story.tell(`  ${on.name}$ skein ${words.join(' ')}`)
-    const output = await on.run(['skein', ...words], options)
+    this.story.tell(`  ${this.desk.name}$ skein ${words.join(' ')}`)
+    const output = await this.desk.run(['skein', ...words], options)
     const said = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
     this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${said}`)
     return output
   }
 
   /** Repeats a command until it succeeds, as an operator does while a fault takes the quorum. */
-  async insist(words: readonly string[], options?: CommandOptions): Promise<Output> {
+  async insist(words: readonly string[], options?: HostRunOptions): Promise<Output> {
     let output: Output | undefined
     await this.waitUntil(`skein ${words.join(' ')} succeeds`, async () => {
       output = await this.skein(words, options)

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 
-/** The seeds run in a process of their own, because tap's hooks on promises and the source maps would double their time. */
+/** The seeds run in a process of their own, because tap's hooks on promises and the source maps slow them down. */
 export function holdSeeds(first: number, last: number): void {
   t.setTimeout(290_000)
   t.test(`seeds ${first} to ${last} break no promise`, { timeout: 290_000 }, async (t) => {

@@ -1,8 +1,10 @@
 /** One life of a host: network, mount, host name and process namespaces that end together. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { readlinkSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
 import { labAddress } from '../../support/lab.js'
+import { processesOfUser, signalChildren } from '../../support/processes.js'
 
 export interface Hardware {
   readonly name: string
@@ -99,16 +101,14 @@ export class Boot {
   async run(command: readonly string[], options: RunOptions = {}): Promise<Output> {
     const child = this.spawn(command, options)
     child.stdin.end(options.input)
-    const [stdout, stderr, [code]] = await Promise.all([textOf(child.stdout), textOf(child.stderr), once(child, 'close')])
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     return { code: (code as number | null) ?? -1, stdout, stderr }
   }
 
   /** The processes of this host that run as `user`, without those in containers. */
   processesOf(user: number): readonly number[] {
     const namespace = readlinkSync(`/proc/${this.#holder.pid}/ns/pid_for_children`)
-    return findProcesses(
-      (status, pid) => status.includes(`\nUid:\t${user}\t`) && readlinkSync(`/proc/${pid}/ns/pid`) === namespace,
-    )
+    return processesOfUser(user, (pid) => readlinkSync(`/proc/${pid}/ns/pid`) === namespace)
   }
 
   /** Kills every process at once. The cable goes first, because a machine without power closes no connection. */
@@ -118,38 +118,6 @@ export class Boot {
     signalChildren(this.#holder, 'SIGKILL')
     await ended
   }
-}
-
-export function signalChildren(parent: { readonly pid?: number | undefined }, name: NodeJS.Signals): void {
-  signal(
-    findProcesses((status) => status.includes(`\nPPid:\t${parent.pid}\n`)),
-    name,
-  )
-}
-
-export function signal(pids: readonly number[], name: NodeJS.Signals): void {
-  for (const pid of pids) unlessEnded(() => process.kill(pid, name))
-}
-
-/** The lab's /proc shows only processes that the drill has started. */
-function findProcesses(matches: (status: string, pid: number) => boolean): readonly number[] {
-  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger)
-  return pids.filter((pid) => unlessEnded(() => matches(readFileSync(`/proc/${pid}/status`, 'utf8'), pid)))
-}
-
-function unlessEnded(act: () => boolean): boolean {
-  try {
-    return act()
-  } catch {
-    // The process has ended meanwhile.
-    return false
-  }
-}
-
-async function textOf(stream: NodeJS.ReadableStream): Promise<string> {
-  let all = ''
-  for await (const part of stream.setEncoding('utf8')) all += part
-  return all
 }
 
 function ip(words: string): void {

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { signalChildren } from '../../support/processes.js'
 import { timeOf } from '../story.js'
-import { signalChildren } from './boot.js'
 
 export interface DaemonOptions {
   readonly logFile: string
