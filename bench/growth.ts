@@ -13,12 +13,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { deferred } from '../lib/base/deferred.js'
 import { seededRandom } from '../lib/base/random.js'
+import { systemClock, systemRandom } from '../lib/base/system.js'
 import { createPeer } from '../lib/index.js'
 import { tablesOfLog } from '../lib/manager/index.js'
 import { SealedMachine } from '../lib/manager/replica/sealed-machine.js'
 import type { StoreCommand } from '../lib/model/command.js'
 import type { StateMachine } from '../lib/raft/runner/index.js'
-import { processClock, processRandom } from '../lib/raft/system.js'
 import { RaftDisk } from '../lib/raft/wal/index.js'
 import { KeyStore, LogSealing, RecordSealer } from '../lib/security/index.js'
 import { encodeCommand, Store, snapshotChunks, type Tables } from '../lib/store/index.js'
@@ -64,7 +64,7 @@ async function fill(dir: string): Promise<void> {
   const sealing = { cluster, dataKey }
   const raftDir = join(dir, 'raft')
   // The cast to mutable tables is safe, because nothing else writes to them.
-  const tables = (await tablesOfLog(raftDir, { sealing, clock: processClock, random: processRandom })) as Tables
+  const tables = (await tablesOfLog(raftDir, { sealing, clock: systemClock, random: systemRandom })) as Tables
   const { disk, contents } = await RaftDisk.open({ dir: raftDir, clusterId: cluster, nodeId })
   const { hardState, entries } = contents
   const last = entries.at(-1)

@@ -5,6 +5,15 @@
  * @module
  */
 
+export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
+export { connect, writeBackup } from './client/index.js'
+export type { BackupOptions } from './contract/backup.js'
+export type { Call, WaitingCall } from './contract/call.js'
+export type { Client, Cluster } from './contract/cluster.js'
+export type { ClusterEvent, EventOptions } from './contract/events.js'
+export type { BuildOptions, BuildSpec, BuiltImage, Images, LoginSpec, Registries, Registry } from './contract/images.js'
+export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './contract/jobs.js'
+export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './contract/kv.js'
 export type {
   Claimant,
   CronOptions,
@@ -18,69 +27,8 @@ export type {
   Registration,
   ScheduledTurn,
   Turn,
-} from './api/duty-types.js'
-export type { ClusterEvent, EventOptions } from './api/event-types.js'
-export type { Hold, PathStep, RouteCertificate, UrlWhy } from './api/http-control.js'
-export type {
-  BuildOptions,
-  BuildSpec,
-  BuiltImage,
-  HostReport,
-  Images,
-  LoginSpec,
-  Registries,
-  Registry,
-  Volume,
-  VolumeCopy,
-  Volumes,
-} from './api/image-types.js'
-export type {
-  BackupOptions,
-  Call,
-  Change,
-  Cluster,
-  Config,
-  ConfigSpec,
-  Configs,
-  ConfigWithData,
-  Endpoint,
-  EndpointChange,
-  EndpointFilter,
-  Endpoints,
-  Filter,
-  Followed,
-  FollowOptions,
-  Goal,
-  KeyObject,
-  Kind,
-  List,
-  LogLine,
-  Meta,
-  Network,
-  NetworkSpec,
-  Networks,
-  Node,
-  NodeLoad,
-  Nodes,
-  PayloadSpec,
-  Progress,
-  ReplaceOptions,
-  Secret,
-  SecretSpec,
-  Secrets,
-  Service,
-  Services,
-  Status,
-  Task,
-  TaskRest,
-  Tasks,
-  Version,
-  WaitingCall,
-  WatchOptions,
-  Why,
-} from './api/index.js'
-export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, JobStatus, Jobs, PastRun } from './api/job-types.js'
-export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './api/kv-types.js'
+} from './contract/leases.js'
+export type { LogLine } from './contract/logs.js'
 export type {
   Codec,
   CopyFault,
@@ -90,10 +38,39 @@ export type {
   Replicated,
   Replication,
   StateMachine,
-} from './api/machine-types.js'
-export type { DrainCall, Rollout, ServiceVersion } from './api/rollout-types.js'
-export type { SubscribeOptions, Subscription, Topics } from './api/topics/types.js'
-export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
+} from './contract/machines.js'
+export type { Endpoint, EndpointChange, EndpointFilter, Endpoints, Network, NetworkSpec, Networks } from './contract/networks.js'
+export type { DrainCall, HostReport, Node, NodeLoad, Nodes } from './contract/nodes.js'
+export type { Filter, List, Meta, Version } from './contract/objects.js'
+export type {
+  Config,
+  ConfigSpec,
+  Configs,
+  ConfigWithData,
+  PayloadSpec,
+  Secret,
+  SecretSpec,
+  Secrets,
+} from './contract/payloads.js'
+export type { ServiceVersion } from './contract/rollouts.js'
+export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
+export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
+export type { ReplaceOptions, Services } from './contract/services.js'
+export type { Status } from './contract/status.js'
+export type { Task, Tasks, Why } from './contract/tasks.js'
+export type { SubscribeOptions, Subscription, Topics } from './contract/topics.js'
+export type { Volume, VolumeCopy, Volumes } from './contract/volumes.js'
+export type {
+  Change,
+  Followed,
+  FollowOptions,
+  Goal,
+  KeyObject,
+  Kind,
+  Progress,
+  TaskRest,
+  WatchOptions,
+} from './contract/watch.js'
 export {
   type Assigned,
   type DockerDriverOptions,
@@ -115,18 +92,6 @@ export type { Port, ResolvedPort } from './model/port.js'
 export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/rollout-policy.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export type { FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
-export {
-  type Client,
-  connect,
-  createPeer,
-  type Dashboard,
-  type Metrics,
-  type Peer,
-  type PeerEvents,
-  type PeerOptions,
-  type RestoredCluster,
-  type RestoreOptions,
-  restoreBackup,
-  writeBackup,
-} from './peer/index.js'
+export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/index.js'
+export { createPeer, type Dashboard, type Metrics, type Peer, type PeerEvents, type PeerOptions } from './peer/index.js'
 export { makeFoundingToken } from './security/index.js'

@@ -10,7 +10,7 @@ const deciding = [
   'lib/cli/all-commands.ts',
   'lib/peer/peer.ts',
   'lib/peer/manager-part.ts',
-  'lib/peer/client/client.ts',
+  'lib/client/connect.ts',
   'lib/ingress/proxy/node-proxy.ts',
   'lib/compose/index.ts',
   'lib/raft/index.ts',

@@ -1,6 +1,6 @@
 /** How long work pauses when its process is killed, stopped, paused or cut off. */
 import { setTimeout } from 'node:timers/promises'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { systemClock } from '../../lib/base/system.js'
 import { eventually } from '../../test/cluster/support.js'
 import { type App, AppProcesses } from '../../test/coordination/app-processes.js'
 import type { Commands } from '../../test/coordination/peer-process.js'

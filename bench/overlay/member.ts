@@ -1,11 +1,11 @@
 /** One member as a child process: TLS links, sealed datagrams and SWIM. Reports events to its parent and exits with it. */
 import type { NodeId } from '../../lib/base/ids.js'
 import { silentLogger } from '../../lib/base/logger.js'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { foundKeyring } from '../../lib/model/keyring.js'
 import { DatagramLane, sealBytes, UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { SwimRunner, tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import { Credentials, parseKeyString } from '../../lib/security/index.js'
 import { monotonicMs } from './monotonic.js'
 

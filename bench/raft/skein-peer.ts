@@ -1,7 +1,7 @@
 /** One Raft peer with a key-value state machine, as a child process. The parent supplies the other peers' addresses. */
 import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import { RaftRunner, type RaftTransport } from '../../lib/raft/index.js'
 import { Credentials, parseKeyString } from '../../lib/security/index.js'
 import { Ballast } from './ballast.js'

@@ -1,10 +1,10 @@
 /** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
 import { namesOn, RouteTable } from '../../lib/discovery/index.js'
 import { bindUdp } from '../../lib/ingress/bind.js'
-import { AddressBook } from '../../lib/ingress/names/address-book.js'
-import { DnsServer } from '../../lib/ingress/names/dns-server.js'
-import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
 import { Counters } from '../../lib/ingress/proxy/context.js'
+import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
+import { type NetworkView, resolveName } from '../../lib/ingress/proxy/names/answer-name.js'
+import { DnsServer } from '../../lib/ingress/proxy/names/dns-server.js'
 
 const networks = [{ id: 'shop', name: 'shop' }]
 const services = Array.from({ length: Number(process.argv[2]) }, (_, at) => ({

@@ -1,8 +1,8 @@
-import type { SessionApi, SessionOpened } from '../api/session.js'
 import { abortable } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { momentOf } from '../base/moment.js'
+import type { SessionApi, SessionOpened } from '../contract/peers/session.js'
 import { afterFairly, noAnswer } from '../overlay/transport/lateness.js'
 import type { Worker } from './worker.js'
 

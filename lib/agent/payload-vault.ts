@@ -1,8 +1,8 @@
-import type { AssignedPayload } from '../api/session.js'
 import { abortable } from '../base/abort.js'
 import { concatBytes } from '../base/bytes.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { SkeinError } from '../base/errors.js'
+import type { AssignedPayload } from '../contract/peers/session.js'
 import type { PayloadKind, PayloadRef } from '../model/payload.js'
 
 /**

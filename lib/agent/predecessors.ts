@@ -3,7 +3,7 @@
  * too, but it does not wait for a node that is down. When that node returns, it is told to stop and to start at once. Pure.
  */
 import { posix } from 'node:path'
-import type { AssignedTask } from '../api/session.js'
+import type { AssignedTask } from '../contract/peers/session.js'
 import { filledSpec } from './templates.js'
 
 /** The volumes and paths that the task writes and does not call shared. */

@@ -1,6 +1,6 @@
-import type { TaskReport } from '../api/session.js'
 import { abortable } from '../base/abort.js'
 import { type Deferred, deferred } from '../base/deferred.js'
+import type { TaskReport } from '../contract/peers/session.js'
 import { changesHealth } from '../model/health.js'
 import { canAdvance, isTerminal } from '../model/task.js'
 

@@ -1,8 +1,8 @@
 /** Serves exec and stats for the tasks of this node. */
 import { PassThrough } from 'node:stream'
-import { piecesOf, type TaskAnswer, type TaskRequest } from '../api/task-access.js'
 import { abortable } from '../base/abort.js'
 import { messageOf, SkeinError } from '../base/errors.js'
+import { piecesOf, type TaskAnswer, type TaskRequest } from '../contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'
 import type { Worker } from './worker.js'
 

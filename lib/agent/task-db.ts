@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
-import type { AssignedTask, TaskReport } from '../api/session.js'
 import { compareBytes } from '../base/bytes.js'
 import { isSkeinError } from '../base/errors.js'
+import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
 import { defaultNetwork } from '../model/network.js'
 import { rank, taskStates } from '../model/task.js'
 import { emptiedKey } from '../storage/emptied.js'

@@ -1,4 +1,4 @@
-import type { AssignedTask } from '../api/session.js'
+import type { AssignedTask } from '../contract/peers/session.js'
 import type { ContainerNames } from '../drivers/container-names.js'
 import type { Unit } from '../drivers/driver.js'
 import { variableOf } from '../model/port.js'

@@ -1,4 +1,4 @@
-import type { AssignedTask, TaskReport } from '../api/session.js'
+import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
 
 /** Observes the states of this node's tasks. The methods are called synchronously and must not throw. */
 export interface TaskWitness {

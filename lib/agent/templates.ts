@@ -1,5 +1,5 @@
 import { hostname, machine, platform } from 'node:os'
-import type { AssignedTask } from '../api/session.js'
+import type { AssignedTask } from '../contract/peers/session.js'
 import { fillTask, fillTemplates, type TaskFacts } from '../model/task-templates.js'
 
 /** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */

@@ -1,5 +1,5 @@
 /** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
-import type { HostReport } from '../api/image-types.js'
+import type { HostReport } from '../contract/nodes.js'
 import { type Finding, listOf } from './doctor.js'
 
 const fine = {

@@ -4,7 +4,9 @@
  * A finding is `stop` only if stopping would cause a problem or prevent its repair. A worker's problem blocks stopping that
  * worker, but no other peer.
  */
-import type { CertificateAuthority, Node, NodeLoad, Status } from '../api/types.js'
+import type { CertificateAuthority } from '../contract/authority.js'
+import type { Node, NodeLoad } from '../contract/nodes.js'
+import type { Status } from '../contract/status.js'
 import type { HostProblem } from '../drivers/engine-store.js'
 import { findLevel, softwareOf } from '../model/level.js'
 import { memory } from './print.js'

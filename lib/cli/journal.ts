@@ -1,5 +1,7 @@
 /** Formats the journal of `skein up`: one line for each cluster event that matters to an operator. Pure. */
-import type { Change, Node, Task } from '../api/types.js'
+import type { Node } from '../contract/nodes.js'
+import type { Task } from '../contract/tasks.js'
+import type { Change } from '../contract/watch.js'
 
 /** Returns undefined for a change that is not worth logging. */
 export function journalLine(change: Change): string | undefined {

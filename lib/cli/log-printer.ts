@@ -1,6 +1,7 @@
 /** Prints task logs. A pipe receives the exact bytes. A terminal receives no control sequences except colours. */
-import type { LogLine } from '../api/types.js'
+
 import { visible } from '../base/visible.js'
+import type { LogLine } from '../contract/logs.js'
 import { hasColours } from './print.js'
 import type { CliWorld, TextSink } from './world.js'
 

@@ -1,5 +1,5 @@
 /** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
-import type { Progress } from '../api/types.js'
+import type { Progress } from '../contract/watch.js'
 import { waitingMessage } from '../model/task.js'
 import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
 import type { Session } from './session.js'

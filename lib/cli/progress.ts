@@ -1,7 +1,8 @@
 /** Waits until changes are done, several at once, with progress on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
-import type { Goal, Progress } from '../api/types.js'
+
 import { isSkeinError } from '../base/errors.js'
 import { visibleMessage } from '../base/visible.js'
+import type { Goal, Progress } from '../contract/watch.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
 import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isatty, type WriteStream } from 'node:tty'
+import { systemClock, systemRandom } from '../base/system.js'
 import { readStreamAtMost } from '../compose/read-at-most.js'
 import { findEngineSocket } from '../drivers/docker/socket.js'
-import { systemClock, systemRandom } from '../peer/machine/system-world.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
 import { packageFile } from './package-files.js'
@@ -65,7 +65,7 @@ export function systemCliWorld(): CliWorld {
       listeners.add(heard)
       return () => void listeners.delete(heard)
     },
-    connect: async (url, o) => (await import('../peer/client/client.js')).connect(url, o),
+    connect: async (url, o) => (await import('../client/connect.js')).connect(url, o),
     findEngine: findEngineSocket,
     createPeer: async (options) => (await import('../peer/peer.js')).createPeer(options),
     hasMemory: async () => (await import('../peer/directory/control-file-location.js')).hasMemory(),

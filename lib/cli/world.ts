@@ -1,6 +1,7 @@
-import type { Cluster, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
 import type { Random } from '../base/random.js'
+import type { Cluster } from '../contract/cluster.js'
+import type { Status } from '../contract/status.js'
 import type { PeerOptions } from '../peer/options.js'
 import type { TypedInput } from './typed-input.js'
 

@@ -1,9 +1,9 @@
 /** Validates the arguments of locks, singletons and schedules. Every error starts with the kind and the name. */
 import { inspect } from 'node:util'
-import type { CronOptions, LeaseOptions } from '../api/duty-types.js'
-import { claimNameWords, isClaimName } from '../api/lease-verbs.js'
 import { timerMaxMs } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import type { CronOptions, LeaseOptions } from '../contract/leases.js'
+import { claimNameWords, isClaimName } from '../contract/leases.js'
 import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../model/cron.js'
 import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../model/lease.js'
 import type { LeaseTerms } from './lease-pool.js'

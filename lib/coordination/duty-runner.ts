@@ -1,6 +1,5 @@
 /** Keeps one offer of work in the cluster's queue, and calls the work during this process's turns. */
-import type { Turn } from '../api/duty-types.js'
-import type { Grant } from '../api/lease-verbs.js'
+
 import { abortable, whenAborted } from '../base/abort.js'
 import { backoffMs } from '../base/backoff.js'
 import { deferred } from '../base/deferred.js'
@@ -8,6 +7,7 @@ import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
+import type { Grant, Turn } from '../contract/leases.js'
 import { runErrorCharsMax } from '../model/lease.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'

@@ -1,7 +1,5 @@
 /** The holder's side of a lease: renews it, receives grants, and aborts before the leader can end the lease. */
 import { setMaxListeners } from 'node:events'
-import type { ControlCaller } from '../api/control.js'
-import type { Grant, LeaseVerbs } from '../api/lease-verbs.js'
 import { abortable } from '../base/abort.js'
 import { backoffMs } from '../base/backoff.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
@@ -9,6 +7,9 @@ import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retry, retryClassOf } from '../base/retry.js'
 import type { Turnstile } from '../base/turnstile.js'
+import type { ControlCaller } from '../contract/control.js'
+import type { LeaseVerbs } from '../contract/lease-verbs.js'
+import type { Grant } from '../contract/leases.js'
 import { deathGraceMs } from '../model/lease.js'
 import type { HolderWorld } from './world.js'
 

@@ -1,9 +1,10 @@
 /** Reports a scheduled run that returned after its claim had ended. The report needs no lease. */
-import type { LeaseVerbs } from '../api/lease-verbs.js'
+
 import { backoffMs } from '../base/backoff.js'
 import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retry, retryClassOf } from '../base/retry.js'
+import type { LeaseVerbs } from '../contract/lease-verbs.js'
 import type { HolderWorld } from './world.js'
 
 const deadlineMs = 5_000

@@ -1,10 +1,11 @@
 /** Acquires one lock. */
-import { headOf } from '../api/call-options.js'
-import type { Lock, LockOptions } from '../api/duty-types.js'
+
 import { abortable, whenAborted } from '../base/abort.js'
 import { timerMaxMs } from '../base/clock.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
+import { headOf } from '../contract/call-options.js'
+import type { Lock, LockOptions } from '../contract/leases.js'
 import { labelOf, termsOf, unexpected } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'

@@ -2,8 +2,9 @@
  * skein/node-cron: lets node-cron's `distributed: true` run each time of a task in only one process of the cluster.
  * @module
  */
-import type { Cluster } from '../api/types.js'
+
 import { isSkeinError } from '../base/errors.js'
+import type { Cluster } from '../contract/cluster.js'
 import { ttlMsMax } from '../model/kv.js'
 
 /** What node-cron's `setRunCoordinator` takes. `key` names a task and one of its times. */

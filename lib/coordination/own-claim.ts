@@ -1,6 +1,7 @@
 /** One claim of this process, from asking until release. */
-import type { Grant } from '../api/lease-verbs.js'
+
 import { deferred } from '../base/deferred.js'
+import type { Grant } from '../contract/leases.js'
 import type { ClaimRequest } from '../model/lease.js'
 import type { ClaimListener, HeldLease } from './held-lease.js'
 

@@ -1,7 +1,8 @@
 /** The turn of a schedule's holder: waits for each time, records the start in the log, and only then calls the work. */
-import type { ScheduledTurn } from '../api/duty-types.js'
+
 import { whenAborted } from '../base/abort.js'
 import { pause } from '../base/pause.js'
+import type { ScheduledTurn } from '../contract/leases.js'
 import { nextCronMs } from '../model/cron.js'
 import type { Timetable } from '../model/lease.js'
 import { latestTime } from './due-time.js'

@@ -1,7 +1,7 @@
-import type { ControlCaller } from '../api/control.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
+import type { ControlCaller } from '../contract/control.js'
 
 /** What leases need from the peer or client that holds them. */
 export interface HolderWorld {

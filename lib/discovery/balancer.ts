@@ -2,7 +2,7 @@ import { hashText, mix } from '../base/hash.js'
 import type { Random } from '../base/random.js'
 import type { Balance } from '../model/port.js'
 import type { TaskRoute } from '../model/service-route.js'
-import type { RouteTable } from './route-table.js'
+import type { RouteTable } from './destinations.js'
 
 export interface Choice {
   /** Service id. */

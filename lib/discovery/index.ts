@@ -5,7 +5,7 @@
  * @module
  */
 export { Balancer, type Choice } from './balancer.js'
+export { RouteTable } from './destinations.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
-export { RouteTable } from './route-table.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'
 export { stackOf, variablesFor } from './service-variables.js'

@@ -3,8 +3,8 @@
  * An ended task stays assigned until its record is deleted, so that the worker keeps its logs while users can request them.
  */
 
-import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../api/session.js'
 import { assert } from '../base/assert.js'
+import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../contract/peers/session.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { RouteUpdate } from '../model/service-route.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'

@@ -1,5 +1,5 @@
 /** Implements SessionApi on the store while this manager is the leader. */
-import type { Assignments, BeatAnswer, SessionApi, SessionHello, SessionOpened, TaskReport } from '../api/session.js'
+import type { Assignments, BeatAnswer, SessionApi, SessionHello, SessionOpened, TaskReport } from '../contract/peers/session.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { type DispatcherWorld, notLeading, Term } from './term.js'
 

@@ -1,7 +1,7 @@
 /**
  * dispatcher: the manager's end of a worker's session.
  *
- * May import: base, model, store, api, overlay/transport. Must never know: how tasks run.
+ * May import: base, model, store, contract, overlay/transport. Must never know: how tasks run.
  * Source: Docker Swarm's dispatcher.
  * @module
  */

@@ -10,7 +10,7 @@
  *
  * Rows never decide whether a node is down. See `node-verdicts`.
  */
-import { type LoadRow, loadPeriodMs, type TaskRow } from '../api/worker-rows.js'
+import { type LoadRow, loadPeriodMs, type TaskRow } from '../contract/peers/worker-rows.js'
 import type { TaskObservation } from '../model/command.js'
 import { canAdvance } from '../model/task.js'
 import type { View } from '../store/view.js'

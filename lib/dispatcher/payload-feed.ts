@@ -1,4 +1,4 @@
-import type { AssignedPayload } from '../api/session.js'
+import type { AssignedPayload } from '../contract/peers/session.js'
 
 const whole = Number.POSITIVE_INFINITY
 

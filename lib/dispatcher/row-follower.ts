@@ -1,7 +1,8 @@
 /** Records the task states that workers gossip, by the rules in `observed-rows`. Runs for one term. */
-import type { Rows, TaskRow } from '../api/worker-rows.js'
+
 import type { Clock } from '../base/clock.js'
 import { pause } from '../base/pause.js'
+import type { Rows, TaskRow } from '../contract/peers/worker-rows.js'
 import type { TaskObservation } from '../model/command.js'
 import type { View } from '../store/view.js'
 import { findInRows } from './observed-rows.js'

@@ -1,5 +1,10 @@
 /** The dispatcher's state for one leader term: sessions, timers, assignments and reports. A term cannot be restarted. */
 
+import type { Clock } from '../base/clock.js'
+import { type Deferred, deferred } from '../base/deferred.js'
+import { SkeinError } from '../base/errors.js'
+import type { Random } from '../base/random.js'
+import type { Endpoints } from '../contract/networks.js'
 import {
   type Assignments,
   type BeatAnswer,
@@ -8,13 +13,8 @@ import {
   type SessionHello,
   type SessionOpened,
   type TaskReport,
-} from '../api/session.js'
-import type { Endpoints } from '../api/types.js'
-import type { Rows, TaskRow } from '../api/worker-rows.js'
-import type { Clock } from '../base/clock.js'
-import { type Deferred, deferred } from '../base/deferred.js'
-import { SkeinError } from '../base/errors.js'
-import type { Random } from '../base/random.js'
+} from '../contract/peers/session.js'
+import type { Rows, TaskRow } from '../contract/peers/worker-rows.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
 import type { Op, TaskObservation } from '../model/command.js'
@@ -28,11 +28,11 @@ import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
 import type { DialFinding } from './confirmations.js'
 import { Contacts } from './contacts.js'
+import { RouteSource } from './destination-source.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
 import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
-import { RouteSource } from './route-source.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'

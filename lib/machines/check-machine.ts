@@ -1,6 +1,6 @@
 /** Validates the machines that an app passes. */
 import { types } from 'node:util'
-import type { Codec, StateMachine } from '../api/machine-types.js'
+import type { Codec, StateMachine } from '../contract/machines.js'
 import { isMachineName, machineNameWords, machinesMax } from '../model/machine.js'
 import { invalidOption } from '../model/options.js'
 

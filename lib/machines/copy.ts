@@ -1,10 +1,10 @@
 /** One manager's copy of a machine. It follows the tables outside Raft's apply step, so the app's code cannot damage them. */
 import { setImmediate } from 'node:timers/promises'
-import type { StateMachine } from '../api/machine-types.js'
 import { whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import type { StateMachine } from '../contract/machines.js'
 import type { Digest, Machine } from '../model/machine.js'
 import type { View } from '../store/view.js'
 import { CatchUp } from './catch-up.js'

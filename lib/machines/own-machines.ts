@@ -1,9 +1,9 @@
 /** The machines that one peer has named. Their copies run while the peer is a manager, and are dormant otherwise. */
 import { setMaxListeners } from 'node:events'
-import type { StateMachine } from '../api/machine-types.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import type { StateMachine } from '../contract/machines.js'
 import { machinesMax } from '../model/machine.js'
 import { invalidOption } from '../model/options.js'
 import type { Store } from '../store/store.js'

@@ -1,9 +1,10 @@
 /** Builds the public `replicate` and `machines` of a peer or client. */
-import { headOf } from '../api/call-options.js'
-import { readParams } from '../api/control.js'
-import type { Replicated, Replication } from '../api/machine-types.js'
-import type { Call } from '../api/types.js'
+
 import type { Logger } from '../base/logger.js'
+import type { Call } from '../contract/call.js'
+import { headOf } from '../contract/call-options.js'
+import { readParams } from '../contract/control.js'
+import type { Replicated, Replication } from '../contract/machines.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
 import { type HandleWorld, handleOf, refuseIfStopped } from './handle.js'

@@ -1,6 +1,7 @@
 /** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
-import type { MachineAnswer } from '../api/machine-verbs.js'
+
 import { isError } from '../base/errors.js'
+import type { MachineAnswer } from '../contract/machines.js'
 import { messageBytesMax } from '../model/machine.js'
 import { decode, encode } from '../wire/codec.js'
 import { dismissPromise, wordsOf } from './failure.js'

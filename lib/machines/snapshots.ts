@@ -1,9 +1,9 @@
 /** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
 import { setImmediate } from 'node:timers/promises'
 import { types } from 'node:util'
-import type { StateMachine } from '../api/machine-types.js'
 import { abortable, whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
+import type { StateMachine } from '../contract/machines.js'
 import { checkpointBytesMax } from '../model/machine.js'
 import { dismissPromise } from './failure.js'
 import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'

@@ -1,8 +1,9 @@
 /** Calls that wait for a log index, each with its own deadline and signal. */
-import type { CallHead } from '../api/control.js'
+
 import { whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
+import type { CallHead } from '../contract/call.js'
 
 export type Wait = Pick<CallHead, 'deadlineMs' | 'signal'>
 

@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events'
 import { messageOf } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { warnProcess } from '../base/loggers.js'
 import { nearest } from '../model/validate.js'
 import type { PeerEvents } from './types.js'
 
@@ -25,7 +26,7 @@ export class AppEvents extends EventEmitter<PeerEvents> {
       try {
         Reflect.apply(listener, this, [news])
       } catch (error) {
-        warn(`a listener for '${event}' threw: ${messageOf(error)}`, error)
+        warnProcess(`a listener for '${event}' threw: ${messageOf(error)}`, error)
       }
     }
   }
@@ -38,25 +39,4 @@ export function warnIfUnknown(call: 'on' | 'off', event: unknown, logger: Pick<L
   const near = nearest(name, peerEvents)
   const hint = near === undefined ? '' : `did you mean '${near}'? `
   logger.warn({ event: name }, `peer.${call}: a peer never emits '${name}'; ${hint}known events: ${peerEvents.join(', ')}`)
-}
-
-/** Wraps the app's logger so that it cannot throw. Only the first exception is reported. */
-export function guarded(logger: Logger): Logger {
-  let isTold = false
-  const to =
-    (level: keyof Logger) =>
-    (o: object, msg: string): void => {
-      try {
-        logger[level](o, msg)
-      } catch (error) {
-        if (!isTold) warn(`the logger threw at ${level} "${msg}": ${messageOf(error)}`, error)
-        isTold = true
-      }
-    }
-  return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
-}
-
-/** Writes to stderr, where a developer would look for an uncaught exception. */
-function warn(words: string, error: unknown): void {
-  process.emitWarning(words, { type: 'SkeinWarning', ...(error instanceof Error && { detail: error.stack ?? '' }) })
 }

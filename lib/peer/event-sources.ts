@@ -1,6 +1,7 @@
 /** Produces the events of `peer.on` that no other part emits. */
-import type { Status } from '../api/types.js'
+
 import type { Clock } from '../base/clock.js'
+import type { Status } from '../contract/status.js'
 import type { NodeRole } from '../model/node.js'
 import type { AppEvents } from './app-events.js'
 import type { PeerMembership } from './membership/peer-membership.js'

@@ -1,11 +1,12 @@
-import type { CallHead, ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../api/control.js'
-import { readVerbs, unknownOutcome } from '../api/control.js'
-import { isInconclusive } from '../api/link-caller.js'
-import { LogPosition } from '../api/log-position.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { Rounds } from '../base/rounds.js'
+import { isInconclusive } from '../client/connection/link-caller.js'
+import { LogPosition } from '../client/connection/log-position.js'
+import type { CallHead } from '../contract/call.js'
+import type { ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../contract/control.js'
+import { readVerbs, unknownOutcome } from '../contract/control.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const lookEveryMs = 1_000

@@ -1,11 +1,12 @@
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import type { StateMachine } from '../api/machine-types.js'
 import { abortable } from '../base/abort.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
+import { guarded, isLogger, loggerWords, stderrLogger } from '../base/loggers.js'
 import type { Random } from '../base/random.js'
+import type { StateMachine } from '../contract/machines.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { inlineDriver } from '../drivers/inline/inline-driver.js'
 import { processDriver } from '../drivers/process/process-driver.js'
@@ -15,8 +16,6 @@ import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
-import { guarded } from './app-events.js'
-import { isLogger, loggerWords, stderrLogger } from './logger.js'
 
 export interface PeerOptions {
   /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */

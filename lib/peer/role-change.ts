@@ -5,9 +5,10 @@
  * The writes are ordered so that a peer that crashes between any two asks again. A promotion saves the keys before the identity;
  * a demotion saves the identity before the keys. Raft data is deleted only after the identity says worker.
  */
-import type { RenewAnswer } from '../api/join.js'
-import type { ManagerAddress } from '../api/session.js'
+
 import type { Logger } from '../base/logger.js'
+import type { RenewAnswer } from '../contract/peers/join.js'
+import type { ManagerAddress } from '../contract/peers/session.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import { type KeyPair, mustRenew } from '../security/index.js'
 import type { StoredIdentity } from './directory/state-dir.js'

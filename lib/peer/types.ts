@@ -1,7 +1,9 @@
-import type { LeaseOptions, Registration, Turn } from '../api/duty-types.js'
-import type { Replication } from '../api/machine-types.js'
-import type { Cluster, Endpoints, Status } from '../api/types.js'
 import type { Clock } from '../base/clock.js'
+import type { Cluster } from '../contract/cluster.js'
+import type { LeaseOptions, Registration, Turn } from '../contract/leases.js'
+import type { Replication } from '../contract/machines.js'
+import type { Endpoints } from '../contract/networks.js'
+import type { Status } from '../contract/status.js'
 import type { NodeRole } from '../model/node.js'
 import type { DatagramSocket } from '../overlay/datagram/index.js'
 import type { Triage } from '../overlay/swim/index.js'
@@ -86,12 +88,6 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   metrics(): Metrics
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
-}
-
-/** What `connect` gives: a `Cluster` to work with, over a link of its own. */
-export interface Client extends Cluster, Replication, AsyncDisposable {
-  /** Closes the link, so that the process can exit. Idempotent. */
-  stop(): Promise<void>
 }
 
 /** Replacements for a peer's network and clock. Omitted fields use the real system. */

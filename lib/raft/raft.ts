@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Random } from '../base/random.js'
+import { systemClock, systemRandom } from '../base/system.js'
 import {
   Autopilot,
   type AutopilotOptions,
@@ -19,7 +20,6 @@ import {
   type RaftRunnerStatus,
   type WaitOptions,
 } from './runner/index.js'
-import { processClock, processRandom } from './system.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
@@ -92,7 +92,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
-    const { id, stateMachine, bootstrap, autopilot, clock = processClock, random = processRandom } = options
+    const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options
     if (!isRaftId(id)) throw invalid('id', id, 'a whole number from 1 to 281474976710655')
     refuseUnlessMachine(stateMachine)
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files

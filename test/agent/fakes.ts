@@ -1,3 +1,5 @@
+import { deferred } from '../../lib/base/deferred.js'
+import { SkeinError } from '../../lib/base/errors.js'
 import type {
   AssignedTask,
   Assignments,
@@ -6,9 +8,7 @@ import type {
   SessionHello,
   SessionOpened,
   TaskReport,
-} from '../../lib/api/session.js'
-import { deferred } from '../../lib/base/deferred.js'
-import { SkeinError } from '../../lib/base/errors.js'
+} from '../../lib/contract/peers/session.js'
 import type { Assigned, RuntimeDriver, Unit, UnitEnd } from '../../lib/drivers/driver.js'
 import type { DesiredState, TaskState } from '../../lib/model/task.js'
 import { MemoryStorage } from '../../lib/storage/memory-storage.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { AssignedTask } from '../../lib/api/session.js'
+import type { AssignedTask } from '../../lib/contract/peers/session.js'
 import { inlineDriver } from '../../lib/drivers/index.js'
 import { keysUnder } from '../../lib/storage/keyspace.js'
 import { bench } from './bench.js'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { Reporter, reportsMax } from '../../lib/agent/reporter.js'
-import type { TaskReport } from '../../lib/api/session.js'
 import { deferred } from '../../lib/base/deferred.js'
+import type { TaskReport } from '../../lib/contract/peers/session.js'
 import { canAdvance, rank, type TaskState, taskStates } from '../../lib/model/task.js'
 import { settle } from './fakes.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Node, NodeLoad } from '../../lib/api/types.js'
 import { type Check, type Facts, type Finding, findSafety, limits } from '../../lib/cli/doctor.js'
+import type { Node, NodeLoad } from '../../lib/contract/nodes.js'
 import { lifetimes } from '../../lib/security/authority.js'
 import { renewalWindow } from '../../lib/security/renewal.js'
 import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from './fake-cluster.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Endpoint } from '../../lib/api/types.js'
+import type { Endpoint } from '../../lib/contract/networks.js'
 import { fakeNode, fakeService } from './fake-cluster.js'
 import { fakeWorld, run } from './fake-world.js'
 

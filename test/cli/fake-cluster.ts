@@ -1,21 +1,16 @@
-import { imagesOver } from '../../lib/api/images.js'
-import type {
-  CertificateAuthority,
-  Cluster,
-  ConfigWithData,
-  Endpoint,
-  List,
-  LogLine,
-  Network,
-  Node,
-  Progress,
-  Secret,
-  Service,
-  Status,
-  Task,
-  Why,
-} from '../../lib/api/types.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { imagesOver } from '../../lib/client/images.js'
+import type { CertificateAuthority } from '../../lib/contract/authority.js'
+import type { Cluster } from '../../lib/contract/cluster.js'
+import type { LogLine } from '../../lib/contract/logs.js'
+import type { Endpoint, Network } from '../../lib/contract/networks.js'
+import type { Node } from '../../lib/contract/nodes.js'
+import type { List } from '../../lib/contract/objects.js'
+import type { ConfigWithData, Secret } from '../../lib/contract/payloads.js'
+import type { Service } from '../../lib/contract/service-state.js'
+import type { Status } from '../../lib/contract/status.js'
+import type { Task, Why } from '../../lib/contract/tasks.js'
+import type { Progress } from '../../lib/contract/watch.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 
 /** What a fake cluster holds and what was asked of it. Every answer is made from `state`; tests change it freely. */

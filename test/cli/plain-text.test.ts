@@ -1,8 +1,8 @@
 /** Users' text can neither drive the terminal nor forge a line, whichever command prints it. */
 import t from 'tap'
+import { logLine } from '../../lib/base/loggers.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { visible, visibleJson, visibleMessage } from '../../lib/base/visible.js'
-import { logLine } from '../../lib/peer/logger.js'
 import { fakeNode } from './fake-cluster.js'
 import { fakeWorld, run } from './fake-world.js'
 

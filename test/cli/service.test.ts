@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Progress } from '../../lib/api/types.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import type { Progress } from '../../lib/contract/watch.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
 import { fakeWorld, run } from './fake-world.js'

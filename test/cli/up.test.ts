@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { Meta } from '../../lib/api/types.js'
 import { type Deferred, deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import type { DemoOptions, PeerHandle } from '../../lib/cli/index.js'
+import type { Meta } from '../../lib/contract/objects.js'
 import type { PeerOptions } from '../../lib/peer/options.js'
 import { type FakeWorld, fakeWorld, run } from './fake-world.js'
 

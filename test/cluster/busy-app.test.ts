@@ -1,6 +1,6 @@
 // An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
 import t from 'tap'
-import { maybeStaleVerbs } from '../../lib/api/control.js'
+import { maybeStaleVerbs } from '../../lib/contract/control.js'
 import { connect } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 

@@ -1,5 +1,6 @@
 /** Endpoints on real peers of one process: who sees what, from the first task to the last, and while managers are away. */
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../lib/index.js'
@@ -7,7 +8,6 @@ import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, freshDir, quick, startPeer } from './support.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']

@@ -1,11 +1,11 @@
 /** Self-fencing over real links: a worker without confirmed leader contact stops a fenced task before its replacement starts. */
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, quick, type Teardown } from './support.js'
 
 t.setTimeout(180_000)

@@ -1,5 +1,5 @@
 import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { systemClock } from '../../lib/base/system.js'
 
 /** A clock that runs several times faster, timers included. All timeouts shrink in proportion. */
 export class HurriedClock implements Clock {

@@ -1,5 +1,5 @@
 import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { systemClock } from '../../lib/base/system.js'
 
 /** The system clock with an adjustable offset. Timers are unaffected. */
 export class JumpingClock implements Clock {

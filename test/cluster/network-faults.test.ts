@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import type { Peer } from '../../lib/index.js'
 import { everybody, parseAddress } from '../../lib/overlay/transport/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { areReady, attempts, deployWeb, found, leaderOf, membersOf, type Place } from './places.js'
 import { eventually, type Teardown } from './support.js'
 

@@ -1,12 +1,12 @@
 /** Fixtures for network fault tests: clusters in one process, over real links that can be cut. */
 import type { Clock } from '../../lib/base/clock.js'
+import { systemClock } from '../../lib/base/system.js'
 import type { InlineContext } from '../../lib/drivers/index.js'
 import { inlineDriver, type Peer, type PeerOptions } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { eventually, freshDir, quick, type Teardown } from './support.js'
 
 export interface PlaceOptions {

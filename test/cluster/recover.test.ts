@@ -4,7 +4,7 @@ import t from 'tap'
 import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Cluster, connect } from '../../lib/index.js'
-import { planRaftDirRecovery, recoverRaftDir } from '../../lib/peer/offline/raft-recovery.js'
+import { planRaftDirRecovery, recoverRaftDir } from '../../lib/offline/raft-recovery.js'
 import { eventually } from './support.js'
 
 const sleeper = [execPath, '-e', 'setInterval(() => 0, 1000)']

@@ -1,10 +1,10 @@
 /** Ages the certificates of a running cluster by advancing the wall clock, while timers and links run in real time. */
 import { X509Certificate } from 'node:crypto'
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import type { Peer, PeerOptions } from '../../lib/index.js'
 import { type Connection, type Transport, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { KeyStore } from '../../lib/security/index.js'
 import { JumpingClock } from './jumping-clock.js'
 import { eventually, freshDir, quick } from './support.js'

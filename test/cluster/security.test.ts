@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { readRenewAnswer } from '../../lib/api/join.js'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
+import { joinCluster } from '../../lib/client/connection/join-requests.js'
+import { readRenewAnswer } from '../../lib/contract/peers/join.js'
 import { connect, createPeer } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
-import { joinCluster } from '../../lib/peer/client/join-requests.js'
-import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import {
   Credentials,
   digestOf,

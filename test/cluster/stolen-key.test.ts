@@ -1,9 +1,9 @@
 /** Checks what a stolen certificate permits, using raw links to the test's own peers. */
 import t from 'tap'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
+import { askCredential, joinCluster } from '../../lib/client/connection/join-requests.js'
 import { connect, createPeer, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
-import { askCredential, joinCluster } from '../../lib/peer/client/join-requests.js'
-import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import {
   Credentials,
   type CredentialsState,

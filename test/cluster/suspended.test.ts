@@ -1,10 +1,10 @@
 /** A suspended machine: its process is paused, its traffic is dropped, and its wall clock is an hour later on resume. */
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
 import { Laptop } from './laptop.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { unknownOutcome } from '../../lib/api/control.js'
 import { pause } from '../../lib/base/pause.js'
+import { unknownOutcome } from '../../lib/contract/control.js'
 import { SimCluster } from './sim-cluster.js'
 
 async function held(network: 'up' | 'nat' = 'up') {

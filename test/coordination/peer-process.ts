@@ -1,11 +1,11 @@
 // An app with an embedded peer. Its parent calls `commands` over IPC, and reads its history from stdout.
 import { writeSync } from 'node:fs'
 import { silentLogger } from '../../lib/base/logger.js'
+import { systemClock } from '../../lib/base/system.js'
 import type { Turn } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { type Act, runWorkload } from './history.js'
 

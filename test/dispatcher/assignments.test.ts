@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import type { Assignments } from '../../lib/api/session.js'
+import type { Assignments } from '../../lib/contract/peers/session.js'
 import { AssignmentFeed } from '../../lib/dispatcher/assignments.js'
 import { applyCommand } from '../../lib/store/apply.js'
 import { Tables } from '../../lib/store/tables.js'

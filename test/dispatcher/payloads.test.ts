@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { AssignedPayload, Assignments } from '../../lib/api/session.js'
+import type { AssignedPayload, Assignments } from '../../lib/contract/peers/session.js'
 import { AssignmentFeed } from '../../lib/dispatcher/assignments.js'
 import type { Op } from '../../lib/model/command.js'
 import type { View } from '../../lib/store/view.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Rows, TaskRow } from '../../lib/api/worker-rows.js'
+import type { Rows, TaskRow } from '../../lib/contract/peers/worker-rows.js'
 import { followRows } from '../../lib/dispatcher/row-follower.js'
 import type { View } from '../../lib/store/view.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { freeMemoryGauge, limitedShare, machineShare } from '../../lib/drivers/machine-share.js'
+import { freeMemoryGauge, limitedShare, machineShare } from '../../lib/drivers/host-share.js'
 
 const MiB = 1024 ** 2
 const machine = { cpus: 8, memoryBytes: 16_000 * MiB, memoryFreeBytes: 9_000 * MiB }

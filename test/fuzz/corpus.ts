@@ -1,9 +1,9 @@
 /** Valid messages for every decoder, as input for mutation. */
 import fc from 'fast-check'
-import type { EndpointRow } from '../../lib/api/endpoint-rows.js'
-import type { LoadRow, TaskRow } from '../../lib/api/worker-rows.js'
 import type { NodeId } from '../../lib/base/ids.js'
 import { seededRandom } from '../../lib/base/random.js'
+import type { EndpointRow } from '../../lib/contract/peers/endpoint-rows.js'
+import type { LoadRow, TaskRow } from '../../lib/contract/peers/worker-rows.js'
 import { encodeGossip, type GossipMessage } from '../../lib/overlay/gossip/messages.js'
 import { encodePacket, type SwimMessage } from '../../lib/overlay/swim/index.js'
 import { Handshake, type Self } from '../../lib/overlay/transport/handshake.js'

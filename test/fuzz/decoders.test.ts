@@ -1,10 +1,10 @@
 // Every input from a peer, a disk or a user must decode or be refused with a SkeinError. Decoders must not throw anything else,
 // hang, or trust a claimed length. SKEIN_FUZZ_SEED repeats or varies a run.
 import t, { type Test } from 'tap'
-import { readEndpointRow } from '../../lib/api/endpoint-rows.js'
-import { readLoadRow, readTaskRow } from '../../lib/api/worker-rows.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { below, pick, type Random, seededRandom } from '../../lib/base/random.js'
+import { readEndpointRow } from '../../lib/contract/peers/endpoint-rows.js'
+import { readLoadRow, readTaskRow } from '../../lib/contract/peers/worker-rows.js'
 import { decodeGossip, rowMaxBytes } from '../../lib/overlay/gossip/messages.js'
 import { decodePacket, encodePacket } from '../../lib/overlay/swim/index.js'
 import { Handshake } from '../../lib/overlay/transport/handshake.js'

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
+import { watchProxy } from '../../lib/ingress/peer/watchdog.js'
 import { closesStreams, waitsFor } from '../../lib/ingress/proxy/drain-rules.js'
 import { whyNotServing } from '../../lib/ingress/proxy/serving.js'
 import type { StartedProxy } from '../../lib/ingress/start-proxy.js'
-import { watchProxy } from '../../lib/ingress/watchdog.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
 t.test('a drain waits for a connection by its kind, its silence and the outage', async (t) => {

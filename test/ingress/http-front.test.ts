@@ -1,8 +1,8 @@
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { bindTcp } from '../../lib/ingress/bind.js'
-import { Front, httpLimits } from '../../lib/ingress/http/front.js'
 import { Counters } from '../../lib/ingress/proxy/context.js'
+import { Front, httpLimits } from '../../lib/ingress/proxy/http/front.js'
 import { sendRaw } from '../support/web.js'
 
 const whole = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'

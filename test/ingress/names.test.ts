@@ -1,12 +1,19 @@
 import t from 'tap'
-import type { AssignedTask } from '../../lib/api/session.js'
 import type { Clock } from '../../lib/base/clock.js'
+import type { AssignedTask } from '../../lib/contract/peers/session.js'
 import { namesOn, portByNumber, RouteTable, variablesFor } from '../../lib/discovery/index.js'
-import { LocalAddresses } from '../../lib/ingress/apps/local-addresses.js'
-import { AddressBook } from '../../lib/ingress/names/address-book.js'
-import { type NetworkView, resolveName } from '../../lib/ingress/names/resolve-name.js'
-import { devicesIn, installScript, isInstalled, type Rules, readRules, removeScript } from '../../lib/ingress/names/rules.js'
-import { type NetworkWorld, VirtualNetwork } from '../../lib/ingress/names/virtual-network.js'
+import { LocalAddresses } from '../../lib/ingress/peer/local-addresses.js'
+import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
+import { type NetworkView, resolveName } from '../../lib/ingress/proxy/names/answer-name.js'
+import {
+  devicesIn,
+  installScript,
+  isInstalled,
+  type Rules,
+  readRules,
+  removeScript,
+} from '../../lib/ingress/proxy/names/rules.js'
+import { type NetworkWorld, VirtualNetwork } from '../../lib/ingress/proxy/names/virtual-network.js'
 import type { ServiceRoute, TaskRoute } from '../../lib/model/service-route.js'
 
 const tcp = { protocol: 'tcp', mode: 'ingress' } as const

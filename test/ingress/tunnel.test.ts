@@ -4,9 +4,9 @@ import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { frame, headerOf, payloadBytesMax } from '../../lib/ingress/tunnel/frames.js'
-import { windowBytes } from '../../lib/ingress/tunnel/stream.js'
-import { Tunnel, type TunnelUser } from '../../lib/ingress/tunnel/tunnel.js'
+import { frame, headerOf, payloadBytesMax } from '../../lib/ingress/proxy/tunnel/frames.js'
+import { windowBytes } from '../../lib/ingress/proxy/tunnel/stream.js'
+import { Tunnel, type TunnelUser } from '../../lib/ingress/proxy/tunnel/tunnel.js'
 
 const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false }) as const
 

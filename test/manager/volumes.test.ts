@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { DataFinding } from '../../lib/drivers/engine-store.js'
-import { hasLostItsSlot } from '../../lib/manager/duties/volume-keeper.js'
 import type { Engines } from '../../lib/manager/engines/engines.js'
+import { hasLostItsSlot } from '../../lib/manager/keepers/volume-keeper.js'
 import { chooseCopies } from '../../lib/manager/volumes/adopt.js'
 import { imageVolumeWarning } from '../../lib/manager/volumes/foresee.js'
 import { homesNote } from '../../lib/manager/volumes/homes-note.js'

@@ -1,5 +1,5 @@
 /** The simulated cluster, by default at level 3, with the planner of job runs. */
-import type { Service } from '../../lib/api/types.js'
+import type { Service } from '../../lib/contract/service-state.js'
 import { presentService } from '../../lib/manager/control/present.js'
 import type { Op } from '../../lib/model/command.js'
 import type { Availability } from '../../lib/model/node.js'

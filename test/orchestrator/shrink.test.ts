@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { outlookOfService } from '../../lib/api/outlook.js'
+import { outlookOfService } from '../../lib/client/follow/outlook.js'
 import { presentService, presentTask } from '../../lib/manager/control/present.js'
 import { isTerminal, type Task } from '../../lib/model/task.js'
 import { isCurrent, newTry, slotEnd } from '../../lib/orchestrator/index.js'

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { AppEvents, guarded } from '../../lib/peer/app-events.js'
+import { guarded } from '../../lib/base/loggers.js'
+import { AppEvents } from '../../lib/peer/app-events.js'
 
 t.test('an exception in a listener becomes a process warning with its stack', async (t) => {
   const events = new AppEvents()

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ControlCaller, ControlStreams } from '../../lib/api/control.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import type { ControlCaller, ControlStreams } from '../../lib/contract/control.js'
 import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 

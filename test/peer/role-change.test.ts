@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { RenewAnswer } from '../../lib/api/join.js'
+import type { RenewAnswer } from '../../lib/contract/peers/join.js'
 import type { NodeRole } from '../../lib/model/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'

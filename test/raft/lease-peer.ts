@@ -1,8 +1,8 @@
 /** One peer as a process of its own, for tests that stop it: frames and requests travel over the channel to the parent. */
 import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { systemClock } from '../../lib/base/system.js'
 import { Raft } from '../../lib/raft/index.js'
-import { processClock } from '../../lib/raft/system.js'
 import { SumMachine } from './raft-group.js'
 
 export type Ask =
@@ -34,7 +34,7 @@ function dreamingClock(): Clock {
     return dream
   }
   setInterval(wake, 5).unref()
-  return { ...processClock, now: wake, wallMs: wake }
+  return { ...systemClock, now: wake, wallMs: wake }
 }
 
 const [id, ids, clockName] = [Number(process.argv[2]), (process.argv[3] ?? '').split(',').map(Number), process.argv[4]]

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { streamVerbs, verbs } from '../../lib/api/control.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { streamVerbs, verbs } from '../../lib/contract/control.js'
 import { installHandlers } from '../../lib/peer/rpc/peer-handlers.js'
 import { authorize, authorizeNode, type Identity, type LinkRole, permissions, refuseToAsk } from '../../lib/security/index.js'
 

@@ -1,6 +1,6 @@
 // Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
 import t from 'tap'
-import { systemClock } from '../../lib/peer/machine/system-world.js'
+import { systemClock } from '../../lib/base/system.js'
 import { eventually } from '../cluster/support.js'
 import { type App, AppProcesses } from '../coordination/app-processes.js'
 import { type Act, idleSince, violations } from '../coordination/history.js'

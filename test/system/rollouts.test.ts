@@ -2,11 +2,11 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl, fetchText, leaderOf } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { connect, inlineDriver } from '../../lib/index.js'
-import { systemClock, systemRandom } from '../../lib/peer/machine/system-world.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { eventually, startPeer } from '../cluster/support.js'
 

@@ -1,5 +1,5 @@
 /** Where a user reaches the published ports of services. */
-import type { Service } from '../../api/types.js'
+import type { Service } from '../../contract/service-state.js'
 import type { Session } from '../session.js'
 
 /** Ports on which well-known servers do not speak HTTP. */

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import type { RestoredCluster } from '../../peer/offline/restore.js'
+import type { RestoredCluster } from '../../offline/restore.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { passphraseOf } from '../passphrase.js'
@@ -29,7 +29,7 @@ async function backup(session: Session, given: string): Promise<ExitCode> {
   const passphrase = await passphraseOf(session)
   const file = resolve(session.world.cwd, given)
   const cluster = await session.cluster()
-  const { writeBackup } = await import('../../peer/client/backup-file.js')
+  const { writeBackup } = await import('../../client/backup-file.js')
   const sizeBytes = await writeBackup(file, cluster.backup({ passphrase, signal: session.signal }))
   const words = `✔ ${file}: ${memory(sizeBytes)}. Keep the passphrase somewhere else: nothing opens the backup without it`
   session.output.value({ file, sizeBytes }, words, file)
@@ -39,7 +39,7 @@ async function backup(session: Session, given: string): Promise<ExitCode> {
 async function restore(session: Session, given: string, { name }: { readonly name?: string }): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
   const passphrase = await passphraseOf(session)
-  const { restoreBackup } = await import('../../peer/offline/restore.js')
+  const { restoreBackup } = await import('../../offline/restore.js')
   const file = resolve(session.world.cwd, given)
   const restored = await restoreBackup(file, { dir, passphrase, ...(name !== undefined && { name }) })
   session.output.value(restored, restoredText(restored), dir)

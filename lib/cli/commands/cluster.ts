@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander'
-import type { Status } from '../../api/types.js'
+import type { Status } from '../../contract/status.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'

@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
-import type { HostReport } from '../../api/image-types.js'
-import type { Node } from '../../api/types.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { HostReport, Node } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type Finding, findSafety } from '../doctor.js'

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import type { Duty, DutyRun } from '../../api/duty-types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Duty, DutyRun } from '../../contract/leases.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column } from '../print.js'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ClusterEvent } from '../../api/event-types.js'
+import type { ClusterEvent } from '../../contract/events.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable } from '../print.js'

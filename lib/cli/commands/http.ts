@@ -1,6 +1,6 @@
 /** `skein why`, `skein service hold` and `skein service release`. */
 import type { Command } from 'commander'
-import type { Hold } from '../../api/http-control.js'
+import type { Hold } from '../../contract/routes.js'
 import { holdMsMax } from '../../model/http-route.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'

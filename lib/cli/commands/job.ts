@@ -1,8 +1,7 @@
 /** `skein job …`: the runs and the schedules of jobs. */
 import type { Command } from 'commander'
-import type { PastRun } from '../../api/job-types.js'
-import type { Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { PastRun, Service } from '../../contract/service-state.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { type Column, durationText } from '../print.js'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Node } from '../../api/types.js'
+import type { Node } from '../../contract/nodes.js'
 import { findLevel, holdLabel, type LevelObstacle } from '../../model/level.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Network } from '../../api/types.js'
+import type { Network } from '../../contract/networks.js'
 import type { EngineNetwork } from '../../model/network.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'

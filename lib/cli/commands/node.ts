@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Node } from '../../contract/nodes.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
 import { type Act, addSharedOptions } from '../command.js'

@@ -1,9 +1,12 @@
 /** `skein secret` and `skein config`. The commands are the same, except that a config's data is shown. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import type { Call, Cluster, Config, Filter, List, PayloadSpec, Secret } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { whyUnreadable } from '../../compose/read-at-most.js'
+import type { Call } from '../../contract/call.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Filter, List } from '../../contract/objects.js'
+import type { Config, PayloadSpec, Secret } from '../../contract/payloads.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'

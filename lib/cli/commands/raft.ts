@@ -1,7 +1,7 @@
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
-import type { DumpLine, DumpOptions, RaftDirReport } from '../../peer/offline/inspect-raft.js'
-import type { RaftDirRecovery } from '../../peer/offline/raft-recovery.js'
+import type { DumpLine, DumpOptions, RaftDirReport } from '../../offline/inspect-raft.js'
+import type { RaftDirRecovery } from '../../offline/raft-recovery.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
@@ -30,7 +30,7 @@ export function addRaftCommands(program: Command, act: Act): void {
 }
 
 async function verify(session: Session, dir: string): Promise<ExitCode> {
-  const { verifyRaftDir } = await import('../../peer/offline/inspect-raft.js')
+  const { verifyRaftDir } = await import('../../offline/inspect-raft.js')
   const report = await verifyRaftDir(resolve(session.world.cwd, dir))
   session.output.value(report, verifyText(report), report.dir)
   return report.damage.length === 0 ? exitCodes.done : exitCodes.failed
@@ -66,7 +66,7 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
 }
 
 async function dump(session: Session, dir: string, range: DumpOptions): Promise<ExitCode> {
-  const { dumpRaftDir } = await import('../../peer/offline/inspect-raft.js')
+  const { dumpRaftDir } = await import('../../offline/inspect-raft.js')
   const lines = await dumpRaftDir(resolve(session.world.cwd, dir), { ...range, passphrase: passphraseIn(session.world) })
   if (session.output.options.format === 'json') session.output.value(lines, '', '')
   else for (const line of lines) session.output.line(line, dumpText(line))
@@ -80,7 +80,7 @@ interface RecoverFlags {
 }
 
 async function recover(session: Session, dir: string, { yes = false }: RecoverFlags): Promise<ExitCode> {
-  const { planRaftDirRecovery, recoverRaftDir } = await import('../../peer/offline/raft-recovery.js')
+  const { planRaftDirRecovery, recoverRaftDir } = await import('../../offline/raft-recovery.js')
   const path = resolve(session.world.cwd, dir)
   const report = await (yes ? recoverRaftDir : planRaftDirRecovery)(path, { passphrase: passphraseIn(session.world) })
   session.output.value(report, recoverText(report), report.dir)

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import type { Registry } from '../../api/image-types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Registry } from '../../contract/images.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'

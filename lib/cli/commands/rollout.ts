@@ -1,7 +1,7 @@
 /** `skein rollout …` and `skein service rollback`. */
 import type { Command } from 'commander'
-import type { ServiceVersion } from '../../api/rollout-types.js'
-import type { Service } from '../../api/types.js'
+import type { ServiceVersion } from '../../contract/rollouts.js'
+import type { Service } from '../../contract/service-state.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'

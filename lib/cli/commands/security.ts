@@ -1,5 +1,6 @@
 import { Argument, type Command } from 'commander'
-import type { CertificateAuthority, Node } from '../../api/types.js'
+import type { CertificateAuthority } from '../../contract/authority.js'
+import type { Node } from '../../contract/nodes.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -86,7 +87,7 @@ interface LockFlags {
 
 async function lock(session: Session, { change = false }: LockFlags): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
-  const { lockPeerDir } = await import('../../peer/offline/passphrase-lock.js')
+  const { lockPeerDir } = await import('../../offline/passphrase-lock.js')
   if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
   else await lockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: true }, `the keys in ${dir} are locked; start the peer with SKEIN_PASSPHRASE set`, dir)
@@ -95,7 +96,7 @@ async function lock(session: Session, { change = false }: LockFlags): Promise<Ex
 
 async function unlock(session: Session): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
-  const { unlockPeerDir } = await import('../../peer/offline/passphrase-lock.js')
+  const { unlockPeerDir } = await import('../../offline/passphrase-lock.js')
   await unlockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: false }, `the keys in ${dir} are unlocked`, dir)
   return exitCodes.done

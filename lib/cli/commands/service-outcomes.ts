@@ -1,7 +1,9 @@
 /** Waits for changed services, and keeps what became of each, so that the output describes the end also after a failure. */
-import { goalAfter, type ServiceGoal } from '../../api/goals.js'
-import type { Goal, Service } from '../../api/types.js'
+
 import { limited } from '../../base/limited.js'
+import { goalAfter, type ServiceGoal } from '../../client/follow/goals.js'
+import type { Service } from '../../contract/service-state.js'
+import type { Goal } from '../../contract/watch.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { FailureInJson, jsonFailure } from '../failure.js'

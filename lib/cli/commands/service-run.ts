@@ -1,7 +1,7 @@
 /** `skein service run`: one command in a fresh task with a service's image, environment, secrets and networks. */
 import type { Command } from 'commander'
-import type { JobRun } from '../../api/job-types.js'
 import { abortable } from '../../base/abort.js'
+import type { JobRun } from '../../contract/jobs.js'
 import { oneOffSpec } from '../../model/one-off.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'

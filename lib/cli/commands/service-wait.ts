@@ -1,6 +1,6 @@
 /** Waits for changed services and prints the result. */
-import { type ChangeKind, goalAfter } from '../../api/goals.js'
-import type { Service } from '../../api/types.js'
+import { type ChangeKind, goalAfter } from '../../client/follow/goals.js'
+import type { Service } from '../../contract/service-state.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
 import { addressesOf, addressLines } from './addresses.js'

@@ -1,10 +1,10 @@
 /** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
 import { existsSync } from 'node:fs'
-import type { Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { StackBuild } from '../../compose/build.js'
 import type { Stack } from '../../compose/load.js'
+import type { Service } from '../../contract/service-state.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Session } from '../session.js'
 import { warnOnce } from './stack-data.js'

@@ -1,4 +1,4 @@
-import type { Service } from '../../api/types.js'
+import type { Service } from '../../contract/service-state.js'
 import { firewallWords } from '../../model/driver-status.js'
 import { hasOwnAddress } from '../../model/port.js'
 import type { Session } from '../session.js'

@@ -1,9 +1,12 @@
 /** The secrets and configs of a deploy. */
-import type { Cluster, Secret, Service } from '../../api/types.js'
+
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { type ConfigPlan, configPlan } from '../../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../../compose/generations.js'
 import type { Stack, StackConfig } from '../../compose/load.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Secret } from '../../contract/payloads.js'
+import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
 import type { Session } from '../session.js'
 

@@ -1,12 +1,12 @@
 /** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
 import { isDeepStrictEqual } from 'node:util'
-import type { Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
 import { withGenerations } from '../../compose/generations.js'
 import type { Stack } from '../../compose/load.js'
 import { inStartOrder } from '../../compose/relations.js'
 import { refuseLostRoutes } from '../../compose/withheld-routes.js'
+import type { Service } from '../../contract/service-state.js'
 import { findLevel } from '../../model/level.js'
 import { refuseModeChange } from '../../model/mode-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'

@@ -1,5 +1,5 @@
 /** Removes services of a stack, each after the services that depend on it. */
-import type { Service } from '../../api/types.js'
+import type { Service } from '../../contract/service-state.js'
 import { resolveDependency } from '../../model/order.js'
 import { awayText, followAll, throwFirstFailure } from '../progress.js'
 import type { Session } from '../session.js'

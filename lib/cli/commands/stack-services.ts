@@ -2,9 +2,10 @@
  * Writes the services of a deploy and waits for them. A route or port moves to another service only once that service works, and
  * nothing is pruned before all services work.
  */
-import { goalAfter, type ServiceGoal } from '../../api/goals.js'
-import type { Service } from '../../api/types.js'
+
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { goalAfter, type ServiceGoal } from '../../client/follow/goals.js'
+import type { Service } from '../../contract/service-state.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'

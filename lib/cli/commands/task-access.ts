@@ -1,8 +1,9 @@
 /** `skein task exec` and `skein task stats`. */
 import type { Command } from 'commander'
-import type { Cluster, Task } from '../../api/types.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Task } from '../../contract/tasks.js'
 import type { UnitStats } from '../../drivers/driver.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'

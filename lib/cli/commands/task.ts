@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Task, Why } from '../../api/types.js'
+import type { Task, Why } from '../../contract/tasks.js'
 import type { TaskState } from '../../model/task.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Volume } from '../../api/image-types.js'
+import type { Volume } from '../../contract/volumes.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'

@@ -1,5 +1,7 @@
-import type { Node, Status, Task } from '../../api/types.js'
 import { messageOf } from '../../base/errors.js'
+import type { Node } from '../../contract/nodes.js'
+import type { Status } from '../../contract/status.js'
+import type { Task } from '../../contract/tasks.js'
 import { Fleet, type Machine } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
 import { drawPicture, type Place, paint } from './screen.js'

@@ -1,7 +1,9 @@
 /** Observes the demo's cluster through the client API. */
 import { get } from 'node:http'
-import type { Cluster, Node, Task } from '../../api/types.js'
 import { messageOf } from '../../base/errors.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Node } from '../../contract/nodes.js'
+import type { Task } from '../../contract/tasks.js'
 import type { Fleet, Machine } from './fleet.js'
 
 /** Polling period while waiting; every wait has a bound of its own. */

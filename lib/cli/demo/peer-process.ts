@@ -1,8 +1,9 @@
 /** A demo peer: `skein` with injectable link faults. Only the parent process can inject them, over the IPC channel. */
+
+import { systemClock } from '../../base/system.js'
 import { UdpSocket } from '../../overlay/datagram/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../overlay/transport/index.js'
-import { systemClock } from '../../peer/machine/system-world.js'
 import { createPeerOver } from '../../peer/peer.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliWorld } from '../system.js'

@@ -1,6 +1,7 @@
 /** The demo's rolling update, and its bad update that rolls back. */
-import type { Cluster } from '../../api/types.js'
+
 import { isSkeinError } from '../../base/errors.js'
+import type { Cluster } from '../../contract/cluster.js'
 import { allAnswer, running, since } from './observe.js'
 import type { Stage } from './story.js'
 

@@ -1,6 +1,7 @@
 /** What the live demo shows, as plain lines that fit the terminal. Pure. */
 import pc from 'picocolors'
-import type { Node, Task } from '../../api/types.js'
+import type { Node } from '../../contract/nodes.js'
+import type { Task } from '../../contract/tasks.js'
 import { isTerminal } from '../../model/task.js'
 
 /** One process of the demo at this moment. */

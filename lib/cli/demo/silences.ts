@@ -1,5 +1,5 @@
 /** The demo's network partitions: a node that is briefly cut off keeps its tasks, and no task starts twice. */
-import { connect } from '../../peer/client/client.js'
+import { connect } from '../../client/connect.js'
 import type { Fleet, Machine } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
 import type { DemoCluster, Stage } from './story.js'

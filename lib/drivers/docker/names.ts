@@ -5,7 +5,7 @@ import type { Assigned, DriverHost } from '../driver.js'
 import type { ContainerPhase } from './container-unit.js'
 import type { Attachment } from './create-body.js'
 import { type EngineInfo, whyBridgesHide } from './engine-watch.js'
-import { machineDns, planOptions, planServers } from './machine-dns.js'
+import { machineDns, planOptions, planServers } from './host-dns.js'
 
 export interface Naming {
   readonly networks: readonly Attachment[]

@@ -3,10 +3,10 @@ import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
+import { machineShare } from '../host-share.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
 import { LogShelf } from '../log-shelf.js'
-import { machineShare } from '../machine-share.js'
 
 /** What a task's function is given. */
 export interface InlineContext {

@@ -5,12 +5,12 @@ import { messageOf } from '../../base/errors.js'
 import { type Balancer, type Choice, findPort, type PortRef, type RouteTable } from '../../discovery/index.js'
 import { holdMsMax } from '../../model/http-route.js'
 import type { ServiceRoute, TaskRoute } from '../../model/service-route.js'
-import type { Notice } from '../tunnel/tunnel.js'
-import type { Tunnels } from '../tunnel/tunnels.js'
 import type { Counters } from './context.js'
 import type { Carries } from './drain-rules.js'
 import { Holds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
+import type { Notice } from './tunnel/tunnel.js'
+import type { Tunnels } from './tunnel/tunnels.js'
 
 export interface Destination extends Choice {
   readonly port: PortRef

@@ -1,5 +1,5 @@
 /** The verbs about the cluster itself: status, join tokens and the certificate authority. */
-import type { Verb } from '../../api/control.js'
+import type { Verb } from '../../contract/control.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'
 

@@ -1,9 +1,10 @@
 /** `services.ensure`. It writes through the verbs that create and replace, so images and rollouts behave as they do there. */
 import { nanoid } from 'nanoid'
-import type { CallHead, ControlVerbs } from '../../api/control.js'
-import type { Service } from '../../api/types.js'
 import { isOneOf, SkeinError } from '../../base/errors.js'
 import { retry } from '../../base/retry.js'
+import type { CallHead } from '../../contract/call.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Service } from '../../contract/service-state.js'
 import type { Op } from '../../model/command.js'
 import { planEnsure } from '../../model/ensure.js'
 import { newServiceSpec } from '../../model/new-spec.js'

@@ -1,5 +1,5 @@
 /** The verb that reads the cluster's history. */
-import type { ClusterEvent } from '../../api/event-types.js'
+import type { ClusterEvent } from '../../contract/events.js'
 import type { StoredEvent } from '../../model/event.js'
 import type { View } from '../../store/view.js'
 import type { Handlers } from './writer.js'

@@ -1,4 +1,4 @@
-import type { Filter } from '../../api/types.js'
+import type { Filter } from '../../contract/objects.js'
 
 /** Orders lists by name. Compares UTF-16 code units, so the order is the same on every manager. */
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -1,9 +1,10 @@
 /** The verbs that ask the nodes' proxies. They write nothing to the log. */
-import type { HttpVerbs } from '../../api/http-control.js'
-import { targetOf } from '../../api/url-target.js'
+
 import { SkeinError } from '../../base/errors.js'
+import type { HttpVerbs } from '../../contract/routes.js'
 import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
+import { targetOf } from '../../model/url-target.js'
 import { resolveService } from '../../store/index.js'
 import { certificateWorld } from '../http/certificates.js'
 import { taskVerbs } from './task-verbs.js'

@@ -1,7 +1,8 @@
 /** The verbs about images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
-import type { ImageVerbs } from '../../api/image-control.js'
+
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
+import type { ImageVerbs } from '../../contract/image-control.js'
 import { parseImage, parseRegistry, pullingWords } from '../../model/image.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Node } from '../../model/node.js'

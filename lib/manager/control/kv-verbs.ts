@@ -1,10 +1,11 @@
 /** The verbs of the key-value store. */
 
-import { invalidOption } from '../../api/call-options.js'
-import { type CallHead, type ControlVerbs, unknownOutcome, type Verb } from '../../api/control.js'
-import type { WireWrite } from '../../api/state-verbs.js'
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
+import type { CallHead } from '../../contract/call.js'
+import { invalidOption } from '../../contract/call-options.js'
+import { type ControlVerbs, unknownOutcome, type Verb } from '../../contract/control.js'
+import type { WireWrite } from '../../contract/state-verbs.js'
 import type { Op } from '../../model/command.js'
 import type { Store } from '../../store/store.js'
 import { ownCopy, pageOf, presentKey } from './present.js'

@@ -1,8 +1,9 @@
 /** The verbs of leases, claims and runs. */
-import type { CallHead } from '../../api/control.js'
-import type { LeaseVerbs } from '../../api/lease-verbs.js'
+
 import { deferred } from '../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { CallHead } from '../../contract/call.js'
+import type { LeaseVerbs } from '../../contract/lease-verbs.js'
 import { type LeaseChange, leaseId, type Run } from '../../model/lease.js'
 import { afterFairly } from '../../overlay/transport/index.js'
 import { leaseEnded } from '../../store/apply-lease.js'

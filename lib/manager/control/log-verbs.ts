@@ -1,8 +1,8 @@
 /** The `logs` stream: finds the requested tasks and merges their output. */
 
-import type { ControlStreams } from '../../api/control.js'
-import type { LogLine } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { ControlStreams } from '../../contract/control.js'
+import type { LogLine } from '../../contract/logs.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
 import { resolveService, resolveTask } from '../../store/index.js'
 import { mergeLogs } from './logs.js'

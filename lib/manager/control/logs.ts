@@ -1,8 +1,7 @@
 import { setMaxListeners } from 'node:events'
-import type { LogRequest } from '../../api/control.js'
-import type { LogLine } from '../../api/types.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { LogLine, LogRequest } from '../../contract/logs.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
 

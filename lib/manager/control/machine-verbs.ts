@@ -1,6 +1,6 @@
 /** The verbs of an app's state machines. */
-import type { Verb } from '../../api/control.js'
-import type { MachineInfo } from '../../api/machine-types.js'
+import type { Verb } from '../../contract/control.js'
+import type { MachineInfo } from '../../contract/machines.js'
 import type { Machine } from '../../model/machine.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers, Writer } from './writer.js'

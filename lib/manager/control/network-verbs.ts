@@ -1,7 +1,7 @@
 /** The verbs about networks. */
 
-import type { ControlVerbs } from '../../api/control.js'
-import type { Network } from '../../api/types.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Network } from '../../contract/networks.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
 import { resolveNetwork } from '../../store/index.js'

@@ -1,8 +1,8 @@
 /** The verbs about nodes. */
 
-import type { ControlVerbs } from '../../api/control.js'
-import type { Node } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Node } from '../../contract/nodes.js'
 import { levelOf } from '../../model/level.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'

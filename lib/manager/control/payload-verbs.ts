@@ -4,8 +4,8 @@
  */
 
 import { timingSafeEqual } from 'node:crypto'
-import type { ControlVerbs } from '../../api/control.js'
-import type { Config, ConfigWithData, Secret } from '../../api/types.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Config, ConfigWithData, Secret } from '../../contract/payloads.js'
 import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'

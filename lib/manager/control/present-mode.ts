@@ -1,7 +1,6 @@
 /** The public fields of a service that depend on its mode and its dependencies. Pure. */
 
-import type { JobStatus, PastRun } from '../../api/job-types.js'
-import type { Service } from '../../api/types.js'
+import type { JobStatus, PastRun, Service } from '../../contract/service-state.js'
 import type { RunRecord } from '../../model/job-run.js'
 import { levelOf } from '../../model/level.js'
 import type { Service as ServiceRecord } from '../../model/service.js'

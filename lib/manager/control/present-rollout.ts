@@ -1,6 +1,6 @@
 /** Rollouts and kept versions as the public API shows them. Pure. */
-import type { Rollout, ServiceVersion } from '../../api/rollout-types.js'
-import type { Service } from '../../api/types.js'
+import type { ServiceVersion } from '../../contract/rollouts.js'
+import type { Rollout, Service } from '../../contract/service-state.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
 import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'

@@ -1,6 +1,10 @@
 /** Replicated records as the public API shows them. Pure. */
 
-import type { KeyObject, Network, Node, NodeLoad, Service, Task } from '../../api/types.js'
+import type { Network } from '../../contract/networks.js'
+import type { Node, NodeLoad } from '../../contract/nodes.js'
+import type { Service } from '../../contract/service-state.js'
+import type { Task } from '../../contract/tasks.js'
+import type { KeyObject } from '../../contract/watch.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'

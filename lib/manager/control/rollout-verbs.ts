@@ -1,8 +1,9 @@
 /** The verbs about rollouts, rollbacks and plans. */
 import { setImmediate } from 'node:timers/promises'
-import type { CallHead, ControlVerbs } from '../../api/control.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import type { CallHead } from '../../contract/call.js'
+import type { ControlVerbs } from '../../contract/control.js'
 import type { Op } from '../../model/command.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'

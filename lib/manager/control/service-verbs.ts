@@ -1,9 +1,12 @@
 /** The verbs about services. */
 
 import { setImmediate } from 'node:timers/promises'
-import type { CallHead, ControlVerbs } from '../../api/control.js'
-import type { Endpoint, List, Service } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { CallHead } from '../../contract/call.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Endpoint } from '../../contract/networks.js'
+import type { List } from '../../contract/objects.js'
+import type { Service } from '../../contract/service-state.js'
 import type { Op } from '../../model/command.js'
 import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'

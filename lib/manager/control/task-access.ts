@@ -1,6 +1,7 @@
 /** The streams `tasks.exec` and `tasks.stats`: finds the task and passes the request to its node. */
-import type { TaskAnswer, TaskRequest } from '../../api/task-access.js'
+
 import { SkeinError } from '../../base/errors.js'
+import type { TaskAnswer, TaskRequest } from '../../contract/peers/task-access.js'
 import { softwareOf } from '../../model/level.js'
 import { type Task, taskId } from '../../model/task.js'
 import { resolveTask } from '../../store/index.js'

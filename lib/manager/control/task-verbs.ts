@@ -1,8 +1,8 @@
 /** The verbs about tasks. All are read-only. */
 
-import type { ControlVerbs } from '../../api/control.js'
-import type { Task, Why } from '../../api/types.js'
 import { isSkeinError } from '../../base/errors.js'
+import type { ControlVerbs } from '../../contract/control.js'
+import type { Task, Why } from '../../contract/tasks.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'

@@ -1,8 +1,10 @@
 /** Relays broadcasts. The leader keeps its term's recent messages in memory, and subscribers poll for them. */
-import { pollMs, type RelayedMessage, type StateVerbs, type TopicPage } from '../../api/state-verbs.js'
-import { Backlog } from '../../api/topics/backlog.js'
+
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import type { StateVerbs } from '../../contract/state-verbs.js'
+import { pollMs, type RelayedMessage, type TopicPage } from '../../model/topic.js'
+import { Backlog } from '../../model/topic-backlog.js'
 import { scan } from '../../wire/scan.js'
 import type { ControlWorld } from './world.js'
 import type { Handlers } from './writer.js'

@@ -1,6 +1,6 @@
 /** The handler of every control verb, collected from one file per noun. */
 
-import type { Verb } from '../../api/control.js'
+import type { Verb } from '../../contract/control.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import { clusterVerbs } from './cluster-verbs.js'
 import { ensureVerb } from './ensure-verb.js'

@@ -1,8 +1,9 @@
 /** The verbs about volumes. They combine the replicated bindings with what the engines have. */
-import type { CallHead } from '../../api/control.js'
-import type { ImageVerbs } from '../../api/image-control.js'
-import type { Volume, VolumeCopy } from '../../api/image-types.js'
+
 import { SkeinError } from '../../base/errors.js'
+import type { CallHead } from '../../contract/call.js'
+import type { ImageVerbs } from '../../contract/image-control.js'
+import type { Volume, VolumeCopy } from '../../contract/volumes.js'
 import { volumeNameForm } from '../../model/mount-schema.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'

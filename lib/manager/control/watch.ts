@@ -1,8 +1,9 @@
 /** The `watch` stream, which any manager serves from its own tables. */
-import type { ControlStreams } from '../../api/control.js'
-import type { Change, Kind } from '../../api/types.js'
+
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
+import type { ControlStreams } from '../../contract/control.js'
+import type { Change, Kind } from '../../contract/watch.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'

@@ -1,5 +1,7 @@
 /** Shared by the files of verbs: the type of their handlers, and write access to the store. */
-import type { CallHead, ControlVerbs, Verb } from '../../api/control.js'
+
+import type { CallHead } from '../../contract/call.js'
+import type { ControlVerbs, Verb } from '../../contract/control.js'
 import type { Op } from '../../model/command.js'
 import { refusalOf } from '../../store/index.js'
 import type { Store } from '../../store/store.js'

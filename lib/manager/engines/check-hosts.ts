@@ -1,7 +1,8 @@
 /** Has the nodes with an engine check their hosts. */
-import type { CallHead } from '../../api/control.js'
-import type { HostReport } from '../../api/image-types.js'
+
 import { messageOf } from '../../base/errors.js'
+import type { CallHead } from '../../contract/call.js'
+import type { HostReport } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
 import { resolveNode } from '../../store/queries.js'
 import type { ControlWorld } from '../control/world.js'

@@ -1,5 +1,5 @@
 /** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
-import type { CallHead } from '../../api/control.js'
+import type { CallHead } from '../../contract/call.js'
 import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../duties/leadership.js'
+import type { Duty } from '../keepers/leadership.js'
 import type { Judged } from './route-certificates.js'
 
 export interface WatchWorld {

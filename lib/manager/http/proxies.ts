@@ -1,8 +1,8 @@
 import * as v from 'valibot'
-import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../api/http-control.js'
 import { abortable } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
+import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
 

@@ -1,5 +1,5 @@
 /** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
-import type { RouteCertificate } from '../../api/http-control.js'
+import type { RouteCertificate } from '../../contract/routes.js'
 import { allRoutes, pemOf } from '../../store/http-routes.js'
 import { type CertificateWorld, readValidity, type Validity } from './certificates.js'
 

@@ -1,13 +1,14 @@
 /** `skein why URL`: checks each step of a request's path. It goes on past a broken step where the next one can be judged. */
-import type { PathStep } from '../../api/http-control.js'
-import type { UrlTarget } from '../../api/url-target.js'
+
 import { parseHostPort } from '../../base/host-port.js'
+import type { PathStep } from '../../contract/routes.js'
 import { isFailing } from '../../model/health.js'
 import { RouteIndex } from '../../model/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/port.js'
 import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import { taskId } from '../../model/task.js'
+import type { UrlTarget } from '../../model/url-target.js'
 import { allRoutes, type OwnedRoute, pemOf } from '../../store/http-routes.js'
 import type { View } from '../../store/view.js'
 import { presentMode } from '../control/present-mode.js'

@@ -1,6 +1,7 @@
 /** Builds join strings. The inviting manager's own address comes first. */
-import type { ManagerAddress } from '../../api/session.js'
+
 import { SkeinError } from '../../base/errors.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { NodeRole } from '../../model/node.js'
 import { digestOf, formatJoinString, issuingRoot, tokenSecret } from '../../security/index.js'
 import type { View } from '../../store/view.js'

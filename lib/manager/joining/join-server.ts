@@ -1,3 +1,6 @@
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { below, type Random } from '../../base/random.js'
+import type { CertificateAuthority } from '../../contract/authority.js'
 import type {
   CredentialAnswer,
   CredentialRequest,
@@ -7,11 +10,8 @@ import type {
   KeyRequest,
   RenewAnswer,
   TrustUpdate,
-} from '../../api/join.js'
-import type { ManagerAddress } from '../../api/session.js'
-import type { CertificateAuthority } from '../../api/types.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { below, type Random } from '../../base/random.js'
+} from '../../contract/peers/join.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Access, NodeCertificate } from '../../model/access.js'
 import { type Cluster, isRefused, refusedNodes } from '../../model/cluster.js'
 import type { Op } from '../../model/command.js'

@@ -2,18 +2,19 @@
  * The leader's side of leases: takes renewals, ends the leases of silent or dead processes, and sends grants to their holders.
  * Renewals stay in memory. A new leader therefore gives every lease its full time again.
  */
-import type { Grant } from '../../api/lease-verbs.js'
+
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import type { Grant } from '../../contract/leases.js'
 import { Confirmations, type DialFinding } from '../../dispatcher/confirmations.js'
 import { deathGraceMs, type Lease } from '../../model/lease.js'
 import { settledUntil, timeToRepeat } from '../../model/schedule-history.js'
 import { leaseEnded } from '../../store/apply-lease.js'
 import type { LeaseRow, LeaseView } from '../../store/lease-tables.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../duties/leadership.js'
+import type { Duty } from '../keepers/leadership.js'
 import { planYields } from './spread.js'
 
 export interface LeaseKeeperWorld {

@@ -1,5 +1,5 @@
 /** Turns claims and duty records into the list that users see. Pure. */
-import type { Claimant, Duty, DutyRun } from '../../api/duty-types.js'
+import type { Claimant, Duty, DutyRun } from '../../contract/leases.js'
 import { type Claim, type DutyRecord, type Run, type Skip, skipReasons } from '../../model/lease.js'
 import { runsKept } from '../../store/apply-run.js'
 import type { View } from '../../store/view.js'

@@ -1,9 +1,11 @@
 /** Serves the calls that the leader passes to this manager's copies: writes each command, and answers from the copy. */
-import { countdown, invalidOption } from '../../api/call-options.js'
-import { type CallHead, unknownOutcome } from '../../api/control.js'
-import type { MachineAnswer } from '../../api/machine-verbs.js'
+
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
+import type { CallHead } from '../../contract/call.js'
+import { countdown, invalidOption } from '../../contract/call-options.js'
+import { unknownOutcome } from '../../contract/control.js'
+import type { MachineAnswer } from '../../contract/machines.js'
 import {
   answerOf,
   briefRestoreMs,

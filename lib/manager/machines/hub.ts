@@ -1,5 +1,5 @@
 /** Connects a manager's copies of the app's machines with the leader and with the other managers. */
-import type { CallHead } from '../../api/control.js'
+
 import { whenAborted } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -7,6 +7,7 @@ import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import type { CallHead } from '../../contract/call.js'
 import type { OwnMachines } from '../../machines/index.js'
 import type { MachineOp } from '../../model/machine.js'
 import type { LinkPool } from '../../overlay/transport/index.js'

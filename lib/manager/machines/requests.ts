@@ -1,6 +1,7 @@
 /** What managers ask each other about a machine, with the method `machine.call`. */
-import type { CallHead } from '../../api/control.js'
-import type { MachineAnswer, MachineVerbs } from '../../api/machine-verbs.js'
+import type { CallHead } from '../../contract/call.js'
+import type { MachineVerbs } from '../../contract/machine-verbs.js'
+import type { MachineAnswer } from '../../contract/machines.js'
 import type { CopyReport } from '../../machines/index.js'
 import type { MachineOp } from '../../model/machine.js'
 import type { Accepted } from '../../store/index.js'

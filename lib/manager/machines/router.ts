@@ -1,13 +1,14 @@
 /** The leader's side of an app's machines: passes each call to a working copy, which is normally its own. */
-import { countdown } from '../../api/call-options.js'
-import type { CallHead } from '../../api/control.js'
-import type { CopyFault } from '../../api/machine-types.js'
-import type { MachineAnswer, MachineVerbs } from '../../api/machine-verbs.js'
+
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import type { CallHead } from '../../contract/call.js'
+import { countdown } from '../../contract/call-options.js'
+import type { MachineVerbs } from '../../contract/machine-verbs.js'
+import type { CopyFault, MachineAnswer } from '../../contract/machines.js'
 import type { Accepted, Store } from '../../store/index.js'
 import {
   type Candidate,

@@ -1,11 +1,13 @@
 /** A manager's graceful shutdown: transferring leadership and giving up its vote or, if it cannot return, leaving Raft. */
-import type { CallHead, ControlVerbs } from '../../api/control.js'
+
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
+import type { CallHead } from '../../contract/call.js'
+import type { ControlVerbs } from '../../contract/control.js'
 import type { Membership } from '../../dispatcher/index.js'
 import { softwareOf } from '../../model/level.js'
 import type { LinkPool } from '../../overlay/transport/index.js'

@@ -1,5 +1,5 @@
 /** The managers that a manager contacts. Pure. */
-import type { ManagerAddress } from '../../api/session.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Node } from '../../model/node.js'
 
 /**

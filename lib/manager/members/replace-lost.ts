@@ -1,7 +1,8 @@
 /** A killed in-memory manager can never vote again. The next manager that joins with its address or name replaces it. */
-import type { JoinRequest } from '../../api/join.js'
+
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import type { JoinRequest } from '../../contract/peers/join.js'
 import { heldName, type Node } from '../../model/node.js'
 import type { Store } from '../../store/store.js'
 import { type RetireWorld, retire } from './retire.js'

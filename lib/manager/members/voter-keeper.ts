@@ -9,7 +9,7 @@ import {
 } from '../../raft/autopilot/index.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
 import type { Store } from '../../store/store.js'
-import { shownMs } from '../duties/ephemeral-keeper.js'
+import { shownMs } from '../keepers/ephemeral-keeper.js'
 import { isCaughtUp, type RolesStep } from './roles.js'
 import { type Attendee, planVotes, type VotesStep } from './votes.js'
 

@@ -1,5 +1,5 @@
-import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import { Refusals } from '../../model/cluster.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { View } from '../../store/view.js'

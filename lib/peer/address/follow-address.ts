@@ -1,8 +1,9 @@
 /** Advertises the new address when the machine's address changes while the peer runs (DHCP, another network). */
-import type { ManagerAddress } from '../../api/session.js'
+
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
 import { AddressCore, type Finding, findAddress, findingByRoute, heardAt } from './choose-address.js'
 

@@ -3,10 +3,10 @@
  * they disappear with the process.
  */
 import * as v from 'valibot'
-import { invalidOption } from '../../api/call-options.js'
-import type { Endpoint, EndpointFilter } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
 import { type HostPort, parseHostPort } from '../../base/host-port.js'
+import { invalidOption } from '../../contract/call-options.js'
+import type { Endpoint, EndpointFilter } from '../../contract/networks.js'
 import { defaultNetwork } from '../../model/network.js'
 import { metaBytesMax } from '../../overlay/swim/index.js'
 import { decode, encode } from '../../wire/codec.js'

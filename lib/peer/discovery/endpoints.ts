@@ -1,11 +1,11 @@
 /** This process's view of service endpoints: the gossip rows of all networks, merged by task and marked eligible or not. */
 
 import type { Agent } from 'node:http'
-import { sharedOptions } from '../../api/call-options.js'
-import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../api/types.js'
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
+import { sharedOptions } from '../../contract/call-options.js'
+import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../contract/networks.js'
 import type { RouteTable } from '../../discovery/index.js'
 import { refuseUnknown } from '../../model/options.js'
 import { parseTaskId } from '../../model/task.js'

@@ -3,8 +3,9 @@
  * own tasks. The replicated tables decide which nodes belong to a network. Managers exchange rows only with those nodes, and
  * retract rows that a departed node left behind.
  */
-import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../api/endpoint-rows.js'
+
 import type { Clock } from '../../base/clock.js'
+import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../contract/peers/endpoint-rows.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'

@@ -1,7 +1,7 @@
 /** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
 import type { TaskWitness } from '../../agent/index.js'
-import { type EndpointRow, endpointRowOf, hostOf } from '../../api/endpoint-rows.js'
-import type { AssignedTask, TaskReport } from '../../api/session.js'
+import { type EndpointRow, endpointRowOf, hostOf } from '../../contract/peers/endpoint-rows.js'
+import type { AssignedTask, TaskReport } from '../../contract/peers/session.js'
 import type { NetworkRef } from '../../model/network.js'
 import { isTerminal } from '../../model/task.js'
 

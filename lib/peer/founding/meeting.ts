@@ -7,6 +7,8 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { below, type Random } from '../../base/random.js'
+import { clientPool } from '../../client/connection/client-pool.js'
+import type { Seeds } from '../../client/connection/seeds.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import {
   Credentials,
@@ -23,8 +25,6 @@ import {
   serialBytes,
   trustOfToken,
 } from '../../security/index.js'
-import { clientPool } from '../client/client-pool.js'
-import type { Seeds } from '../client/seeds.js'
 import {
   type Beginning,
   type MeetAnswer,

@@ -3,14 +3,15 @@
  * dials the join string's addresses and the addresses that other managers report. These are only hints: certificates
  * authenticate the peers, and the join token is not used.
  */
-import type { ManagerAddress } from '../../api/session.js'
+
 import type { Clock } from '../../base/clock.js'
 import type { SkeinError } from '../../base/errors.js'
+import { isRefusalOf } from '../../client/connection/ask-managers.js'
+import { managersAsOf } from '../../client/connection/join-requests.js'
+import type { Seeds } from '../../client/connection/seeds.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Manager } from '../../manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { isRefusalOf } from '../client/ask-managers.js'
-import { managersAsOf } from '../client/join-requests.js'
-import type { Seeds } from '../client/seeds.js'
 
 export interface SeedKeeperWorld {
   readonly node: string

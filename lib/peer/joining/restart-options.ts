@@ -1,7 +1,9 @@
 /** Handles join-time options (name, labels, availability) that are given to a restarting node. */
-import type { Cluster, Node } from '../../api/types.js'
+
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Node } from '../../contract/nodes.js'
 import type { ResolvedPeerOptions } from '../options.js'
 
 type Given = Pick<ResolvedPeerOptions, 'name' | 'isNamed' | 'labels' | 'availability' | 'isAvailabilityGiven'>

@@ -1,11 +1,12 @@
 /** Detects that the cluster no longer accepts this peer, and logs what a slow start is waiting for. */
-import type { ManagerAddress } from '../../api/session.js'
+
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { isRefusalOf } from '../../client/connection/ask-managers.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { isRefusalOf } from '../client/ask-managers.js'
 
 export interface StartupWatchWorld {
   readonly node: string

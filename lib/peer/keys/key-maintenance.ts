@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../api/join.js'
-import type { ManagerAddress } from '../../api/session.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
+import { askManagers } from '../../client/connection/ask-managers.js'
+import { askCredential } from '../../client/connection/join-requests.js'
+import { type KeyRequest, type RenewAnswer, readRenewAnswer, type TrustUpdate } from '../../contract/peers/join.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Manager } from '../../manager/index.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
 import {
@@ -17,8 +19,6 @@ import {
   provePossession,
   readCertificate,
 } from '../../security/index.js'
-import { askManagers } from '../client/ask-managers.js'
-import { askCredential } from '../client/join-requests.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
 import { CertificateKeeper } from './certificate-renewal.js'
 import { ControlFile } from './control-file.js'

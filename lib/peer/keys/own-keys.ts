@@ -1,6 +1,6 @@
-import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../api/join.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import type { JoinAnswer, RenewAnswer, TrustUpdate } from '../../contract/peers/join.js'
 import type { Access } from '../../model/access.js'
 import { type Keyring, sameSecrets } from '../../model/keyring.js'
 import { Credentials, type KeyPair, type KeyStore, type StoredKeys } from '../../security/index.js'

@@ -1,8 +1,8 @@
-import { readTrustUpdate, type TrustUpdate } from '../../api/join.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
+import { readTrustUpdate, type TrustUpdate } from '../../contract/peers/join.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
 export interface TrustFollowerWorld {

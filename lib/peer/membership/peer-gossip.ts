@@ -1,8 +1,10 @@
 /** Connects gossip to a peer's manager links and to the node states in the store. */
 import type { Agent } from '../../agent/index.js'
-import { networkOf } from '../../api/endpoint-rows.js'
-import type { TaskReport } from '../../api/session.js'
-import type { NodeLoad } from '../../api/types.js'
+import type { Clock } from '../../base/clock.js'
+import type { Random } from '../../base/random.js'
+import type { NodeLoad } from '../../contract/nodes.js'
+import { networkOf } from '../../contract/peers/endpoint-rows.js'
+import type { TaskReport } from '../../contract/peers/session.js'
 import {
   type LoadRow,
   loadTable,
@@ -14,9 +16,7 @@ import {
   type TaskRow,
   taskRowOf,
   taskTable,
-} from '../../api/worker-rows.js'
-import type { Clock } from '../../base/clock.js'
-import type { Random } from '../../base/random.js'
+} from '../../contract/peers/worker-rows.js'
 import { freshLoad } from '../../dispatcher/index.js'
 import { Refusals } from '../../model/cluster.js'
 import type { NodeRole } from '../../model/node.js'
@@ -26,10 +26,10 @@ import type { Store } from '../../store/index.js'
 import { PeerEndpoints } from '../discovery/endpoints.js'
 import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
 import { OwnEndpoints } from '../discovery/own-endpoints.js'
-import { ClockDifferences } from '../machine/clock-differences.js'
-import { LoadAges } from '../machine/load-ages.js'
-import { LoadMeter } from '../machine/load-meter.js'
-import { thisMachine, thisMachinesCpuTimes, thisMachinesFreeMemory } from '../machine/system-world.js'
+import { ClockDifferences } from '../host/clock-differences.js'
+import { LoadAges } from '../host/load-ages.js'
+import { LoadMeter } from '../host/load-meter.js'
+import { thisMachine, thisMachinesCpuTimes, thisMachinesFreeMemory } from '../host/system-world.js'
 
 export interface PeerGossipOptions {
   readonly node: string

@@ -1,4 +1,4 @@
-import type { ManagerAddress } from '../../api/session.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import { deathGraceMs } from '../../model/lease.js'
 import type { Triage } from '../../overlay/swim/index.js'
 

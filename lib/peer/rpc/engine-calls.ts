@@ -1,8 +1,8 @@
 /** Connects a node's container engine with the leader, in both directions. */
 import * as v from 'valibot'
-import { headOf } from '../../api/call-options.js'
-import type { ControlCaller } from '../../api/control.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { headOf } from '../../contract/call-options.js'
+import type { ControlCaller } from '../../contract/control.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
 import { read } from './read-parameters.js'

@@ -1,6 +1,6 @@
 /** Validates what surrounds the parameters of a control call. */
 import * as v from 'valibot'
-import { deadlineMsMax, requestIdCharsMax } from '../../api/call-limits.js'
+import { deadlineMsMax, requestIdCharsMax } from '../../contract/call.js'
 import { read } from './read-parameters.js'
 
 const schema = v.object({

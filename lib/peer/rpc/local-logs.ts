@@ -1,7 +1,6 @@
 import type { Agent } from '../../agent/index.js'
-import type { LogRequest } from '../../api/control.js'
-import type { LogLine } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { LogLine, LogRequest } from '../../contract/logs.js'
 
 /** Streams the log of a local task for a manager. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
 export function localLogs(

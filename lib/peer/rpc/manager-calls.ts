@@ -1,16 +1,16 @@
 /** A manager's outgoing calls to other peers, and its TCP probes. */
 
 import * as v from 'valibot'
-import { channelOf } from '../../api/control.js'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
+import { systemClock } from '../../base/system.js'
+import { channelOf } from '../../contract/control.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { systemClock } from '../machine/system-world.js'
 import { callEngine } from './engine-calls.js'
 
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | 'dial'>

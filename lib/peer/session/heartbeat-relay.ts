@@ -3,11 +3,11 @@
  * Each heartbeat carries its age, so batching does not affect failure detection.
  */
 import * as v from 'valibot'
-import type { SessionApi } from '../../api/session.js'
 import { SkeinBug } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
+import type { SessionApi } from '../../contract/peers/session.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
 import { read } from '../rpc/read-parameters.js'
 

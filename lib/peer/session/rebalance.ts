@@ -3,9 +3,10 @@
  * leaves all workers on the manager that restarted first. Each worker moves at a random time, and only over a stable link. The
  * session stays open; only its route to the leader changes.
  */
-import type { ManagerAddress } from '../../api/session.js'
+
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
 /** The planner's input. Times are from the local clock. */

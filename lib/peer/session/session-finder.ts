@@ -1,4 +1,9 @@
 import { createHash } from 'node:crypto'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import { isRefusalOf } from '../../client/connection/ask-managers.js'
 import type {
   Assignments,
   BeatAnswer,
@@ -7,14 +12,9 @@ import type {
   SessionHello,
   SessionOpened,
   TaskReport,
-} from '../../api/session.js'
-import type { Clock } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { pause } from '../../base/pause.js'
-import type { Random } from '../../base/random.js'
+} from '../../contract/peers/session.js'
 import type { Manager } from '../../manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { isRefusalOf } from '../client/ask-managers.js'
 import { Homing } from './rebalance.js'
 
 type KnownManager = Pick<Manager, 'leading' | 'term' | 'sessions' | 'leaderWithin' | 'leaderNode' | 'managers' | 'raft'>

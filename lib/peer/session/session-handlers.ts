@@ -4,6 +4,9 @@
  */
 
 import * as v from 'valibot'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isDisconnect } from '../../base/retry.js'
 import {
   type Assignments,
   helloReportsMax,
@@ -12,10 +15,7 @@ import {
   type SessionHello,
   type SessionOpened,
   type TaskReport,
-} from '../../api/session.js'
-import type { Clock } from '../../base/clock.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { isDisconnect } from '../../base/retry.js'
+} from '../../contract/peers/session.js'
 import type { Manager } from '../../manager/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { read } from '../rpc/read-parameters.js'

@@ -1,5 +1,5 @@
-import type { RouteCertificate } from '../../api/http-control.js'
-import type { Service } from '../../api/types.js'
+import type { RouteCertificate } from '../../contract/routes.js'
+import type { Service } from '../../contract/service-state.js'
 import { nodeStates } from '../../model/node.js'
 import { taskStates } from '../../model/task.js'
 import type { View } from '../../store/view.js'

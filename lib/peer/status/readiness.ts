@@ -1,4 +1,4 @@
-import type { Status } from '../../api/types.js'
+import type { Status } from '../../contract/status.js'
 
 interface Condition {
   readonly phase: 'starting' | 'running' | 'stopping'

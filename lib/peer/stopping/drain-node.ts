@@ -1,9 +1,10 @@
-import { deadlineMsMax } from '../../api/call-limits.js'
-import type { Call, Cluster } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
+import type { Call } from '../../contract/call.js'
+import { deadlineMsMax } from '../../contract/call.js'
+import type { Cluster } from '../../contract/cluster.js'
 
 export interface DrainOptions {
   readonly node: string

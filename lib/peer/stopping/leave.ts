@@ -1,12 +1,14 @@
 /** The parts of `peer.leave()` that an ordinary stop lacks. */
-import type { ManagerAddress } from '../../api/session.js'
-import type { Cluster, Status } from '../../api/types.js'
+
 import type { Clock } from '../../base/clock.js'
 import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
+import { askManagers } from '../../client/connection/ask-managers.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
+import type { Status } from '../../contract/status.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { askManagers } from '../client/ask-managers.js'
 
 export interface LeaveWorld {
   readonly node: string

@@ -1,5 +1,5 @@
-import { sharedOptions } from '../../api/call-options.js'
 import { SkeinError } from '../../base/errors.js'
+import { sharedOptions } from '../../contract/call-options.js'
 import { refuseUnknown } from '../../model/options.js'
 
 export interface StopOptions {

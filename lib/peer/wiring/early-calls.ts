@@ -3,9 +3,9 @@
  * manager answers, such a call would retry until its deadline and a watch for ever. This file hands them to the local manager.
  */
 import { once, setMaxListeners } from 'node:events'
-import { readVerbs, streamVerbs, unknownOutcome, type Verb, verbs } from '../../api/control.js'
-import { isInconclusive } from '../../api/link-caller.js'
 import { SkeinError } from '../../base/errors.js'
+import { isInconclusive } from '../../client/connection/link-caller.js'
+import { readVerbs, streamVerbs, unknownOutcome, type Verb, verbs } from '../../contract/control.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
 import { readEnvelope } from '../rpc/envelope.js'
 

@@ -1,7 +1,8 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
 
-import type { LinkCaller } from '../../api/link-caller.js'
 import type { SkeinError } from '../../base/errors.js'
+import { systemRandom } from '../../base/system.js'
+import type { LinkCaller } from '../../client/connection/link-caller.js'
 import { Ingress } from '../../ingress/index.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -9,7 +10,7 @@ import type { Identity } from '../../security/index.js'
 import { namedAddress } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
-import { systemRandom, thisMachinesAddresses, thisMachinesSourceTo } from '../machine/system-world.js'
+import { thisMachinesAddresses, thisMachinesSourceTo } from '../host/system-world.js'
 import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'

@@ -2,8 +2,8 @@
 import type { IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
 import * as v from 'valibot'
-import type { Cluster } from '../../api/types.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { Action } from './protocol.js'
 
 const bodyBytesMax = 1_024

@@ -3,10 +3,10 @@
  * the reasons of pending tasks are derived, so they change without a watch event of their own.
  */
 import { setMaxListeners } from 'node:events'
-import type { Cluster } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { EventRow, Rows } from './protocol.js'
 import { eventRow, nodeRow, serviceRow, statusRow, taskRows } from './rows.js'
 import { Tables } from './tables.js'

@@ -1,6 +1,10 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
-import type { ClusterEvent } from '../../api/event-types.js'
-import type { LogLine, Node, Service, Status, Task } from '../../api/types.js'
+import type { ClusterEvent } from '../../contract/events.js'
+import type { LogLine } from '../../contract/logs.js'
+import type { Node } from '../../contract/nodes.js'
+import type { Service } from '../../contract/service-state.js'
+import type { Status } from '../../contract/status.js'
+import type { Task } from '../../contract/tasks.js'
 import { clipped } from '../../model/event.js'
 import { modeName } from '../../model/mode.js'
 import { isUnderWay } from '../../model/rollout.js'

@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Cluster } from '../../api/types.js'
 import type { Clock } from '../../base/clock.js'
+import type { Cluster } from '../../contract/cluster.js'
 import { type HttpServer, sendJson, serveHttp } from '../http-server.js'
 import { readPage } from '../read-page.js'
 import { carryOut, readAction } from './actions.js'

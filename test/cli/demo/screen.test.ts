@@ -1,6 +1,7 @@
 import t from 'tap'
-import type { Node, Task } from '../../../lib/api/types.js'
 import { drawPicture, type Picture, type Place } from '../../../lib/cli/demo/screen.js'
+import type { Node } from '../../../lib/contract/nodes.js'
+import type { Task } from '../../../lib/contract/tasks.js'
 
 const nowMs = 100_000
 

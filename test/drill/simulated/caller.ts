@@ -1,11 +1,12 @@
 /** Puts the real caller, with its retries and its choice of a manager, on pretended links. */
-import type { ControlCaller, StreamVerb, Verb } from '../../../lib/api/control.js'
-import { type ControlEnvelope, LinkCaller } from '../../../lib/api/link-caller.js'
+
 import { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { pick, type Random } from '../../../lib/base/random.js'
+import { type ControlEnvelope, LinkCaller } from '../../../lib/client/connection/link-caller.js'
+import { ManagerChoice } from '../../../lib/client/connection/manager-choice.js'
+import type { ControlCaller, StreamVerb, Verb } from '../../../lib/contract/control.js'
 import type { Link as RealLink } from '../../../lib/overlay/transport/index.js'
-import { ManagerChoice } from '../../../lib/peer/client/manager-choice.js'
 import type { CallOptions, Link } from './link.js'
 import type { Peer } from './peer.js'
 import type { PeerLinks } from './peer-links.js'

@@ -1,6 +1,7 @@
 /** What the operator asks of skein, each with its test of truth. */
-import type { Service } from '../../../lib/api/types.js'
+
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
+import type { Service } from '../../../lib/contract/service-state.js'
 import type { Change } from '../steps.js'
 import { isRunning } from './engine.js'
 import { backupKey } from './founding.js'

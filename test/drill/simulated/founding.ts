@@ -3,7 +3,7 @@ import { BackupReader, FoundedTables, headBytes, readHead } from '../../../lib/b
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom, shuffle } from '../../../lib/base/random.js'
 import { writeFirstLog } from '../../../lib/manager/index.js'
-import { type PlannedFounder, planFounder } from '../../../lib/peer/offline/founder-dir.js'
+import { type PlannedFounder, planFounder } from '../../../lib/offline/founder-dir.js'
 import { issueFrom, lifetimes, parseJoinString } from '../../../lib/security/index.js'
 import { bindingBytes, provePossession } from '../../../lib/security/possession.js'
 import { Directory, raftDir } from './directory.js'

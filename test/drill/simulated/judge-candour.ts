@@ -1,7 +1,9 @@
 /** Candour: when a server has been away for over 10 s, skein names the node, the volume or the quorum that is the cause. */
-import type { Cluster, Task } from '../../../lib/api/types.js'
+
 import { isOneOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
+import type { Cluster } from '../../../lib/contract/cluster.js'
+import type { Task } from '../../../lib/contract/tasks.js'
 import { type Server, servers } from './programs.js'
 import type { World } from './world.js'
 

@@ -1,10 +1,10 @@
 /** A peer's pretended link pool, and the calls that its manager and its agent make over it. */
 import { once } from 'node:events'
 import type { AgentLink } from '../../../lib/agent/agent.js'
-import type { SessionApi } from '../../../lib/api/session.js'
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
+import type { SessionApi } from '../../../lib/contract/peers/session.js'
 import type { ManagerOptions } from '../../../lib/manager/index.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { observe } from '../../../lib/agent/task-machine.js'
+import { observe } from '../../../lib/agent/task-states.js'
 import { seccompFileOf, seccompOptionOf } from '../../../lib/compose/seccomp.js'
 import { endedBeforeEngineStart } from '../../../lib/drivers/docker/host-end.js'
 import { markOf } from '../../../lib/drivers/docker/inspect-data.js'

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { findHosts } from '../../../lib/cli/doctor-hosts.js'
 import { findSuspects, forwardRemedy, inputRemedy } from '../../../lib/drivers/docker/host/nftables.js'
-import { planOptions, planServers, readMachineDns } from '../../../lib/drivers/docker/machine-dns.js'
+import { planOptions, planServers, readMachineDns } from '../../../lib/drivers/docker/host-dns.js'
 
 const table = (name: string, chains: Readonly<Record<string, string>>): string =>
   `table ${name} {\n${Object.entries(chains)

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { CallHead } from '../../../lib/api/control.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../lib/base/errors.js'
+import type { CallHead } from '../../../lib/contract/call.js'
 import { ControlServer } from '../../../lib/manager/control/control-server.js'
 import type { ControlWorld } from '../../../lib/manager/control/world.js'
 import { markEveryMs, Watchers, type WatchOptions } from '../../../lib/store/watch.js'

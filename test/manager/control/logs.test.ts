@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { LogLine } from '../../../lib/api/types.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
+import type { LogLine } from '../../../lib/contract/logs.js'
 import { type LogSources, mergeLogs } from '../../../lib/manager/control/logs.js'
 import type { Task } from '../../../lib/model/task.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ControlVerbs } from '../../../lib/api/control.js'
+import type { ControlVerbs } from '../../../lib/contract/control.js'
 import { ControlServer } from '../../../lib/manager/control/control-server.js'
 import type { ControlWorld } from '../../../lib/manager/control/world.js'
 import type { Op } from '../../../lib/model/command.js'

@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import type { NodeId } from '../../../lib/base/ids.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { systemClock } from '../../../lib/base/system.js'
 import { foundKeyring } from '../../../lib/model/keyring.js'
 import { DatagramLane, UdpSocket } from '../../../lib/overlay/datagram/index.js'
 import {
@@ -15,7 +16,6 @@ import {
   tcpTriage,
 } from '../../../lib/overlay/swim/index.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { cluster, makeHost, networks, Pools } from '../transport/support.js'
 

@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
+import { systemClock } from '../../../lib/base/system.js'
 import { MemoryDatagrams } from '../../../lib/overlay/datagram/index.js'
 import {
   type Connection,
@@ -9,7 +10,6 @@ import {
   Switchboard,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 import { testTransport } from '../../../lib/testing/transport-suite.js'

@@ -1,6 +1,7 @@
 /** A process that accepts links, reports its address and runs until it is killed. */
+
+import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { systemClock, systemRandom } from '../../../lib/peer/machine/system-world.js'
 import { Credentials, parseKeyString } from '../../../lib/security/index.js'
 
 const { SKEIN_TEST_NODE: node = '', SKEIN_TEST_KEY = '' } = process.env

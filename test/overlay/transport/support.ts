@@ -1,6 +1,7 @@
 import type { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { systemClock } from '../../../lib/base/system.js'
 import {
   type Identity,
   type LinkEvent,
@@ -12,7 +13,6 @@ import {
   type Transport,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { systemClock } from '../../../lib/peer/machine/system-world.js'
 import { authorize, type CertifiedRole, type Credentials } from '../../../lib/security/index.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { Endpoint } from '../../../lib/api/types.js'
+import type { Endpoint } from '../../../lib/contract/networks.js'
 import { PeerEndpoints } from '../../../lib/peer/discovery/endpoints.js'
 import type { HeldRow, RowRef } from '../../../lib/peer/discovery/network-gossip.js'
 

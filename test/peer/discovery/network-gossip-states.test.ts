@@ -1,7 +1,7 @@
 /** The state kept for failed, departed and removed nodes stays bounded under constant churn. */
 import t, { type Test } from 'tap'
-import { endpointTable, scopeOf } from '../../../lib/api/endpoint-rows.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { endpointTable, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import { encodeGossip } from '../../../lib/overlay/gossip/messages.js'

@@ -1,7 +1,7 @@
 /** Which nodes hold endpoint rows, and what happens when tasks, nodes and messages are lost. Time is virtual. */
 import t from 'tap'
-import { endpointTable, scopeOf } from '../../../lib/api/endpoint-rows.js'
-import type { Endpoint } from '../../../lib/api/types.js'
+import type { Endpoint } from '../../../lib/contract/networks.js'
+import { endpointTable, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
 import { gossipMessageMaxBytes } from '../../../lib/overlay/gossip/messages.js'
 import { encode } from '../../../lib/wire/index.js'
 import { found, openHarness, put } from '../../store/harness.js'

@@ -1,7 +1,8 @@
 /** Runs the real network gossip in virtual time. The test controls links, the store and membership. */
-import { endpointTable, networkOf, scopeOf } from '../../../lib/api/endpoint-rows.js'
-import type { AssignedTask, TaskReport } from '../../../lib/api/session.js'
+
 import { seededRandom } from '../../../lib/base/random.js'
+import { endpointTable, networkOf, scopeOf } from '../../../lib/contract/peers/endpoint-rows.js'
+import type { AssignedTask, TaskReport } from '../../../lib/contract/peers/session.js'
 import type { Op } from '../../../lib/model/command.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import { type DesiredState, type TaskState, taskId } from '../../../lib/model/task.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { EndpointRow } from '../../../lib/api/endpoint-rows.js'
-import type { AssignedTask } from '../../../lib/api/session.js'
+import type { EndpointRow } from '../../../lib/contract/peers/endpoint-rows.js'
+import type { AssignedTask } from '../../../lib/contract/peers/session.js'
 import type { NetworkRef } from '../../../lib/model/network.js'
 import type { DesiredState, TaskState } from '../../../lib/model/task.js'
 import { OwnEndpoints } from '../../../lib/peer/discovery/own-endpoints.js'

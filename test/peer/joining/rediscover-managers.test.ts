@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { ManagerAddress } from '../../../lib/api/session.js'
 import { SkeinError } from '../../../lib/base/errors.js'
+import { Seeds } from '../../../lib/client/connection/seeds.js'
+import type { ManagerAddress } from '../../../lib/contract/peers/session.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
-import { Seeds } from '../../../lib/peer/client/seeds.js'
 import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 

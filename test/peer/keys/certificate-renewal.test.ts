@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { RenewAnswer } from '../../../lib/api/join.js'
+import type { RenewAnswer } from '../../../lib/contract/peers/join.js'
 import { CertificateKeeper } from '../../../lib/peer/keys/certificate-renewal.js'
 import { issueFrom, type KeyPair, lifetimes } from '../../../lib/security/index.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'

@@ -1,7 +1,7 @@
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import type { RenewAnswer } from '../../../lib/api/join.js'
+import type { RenewAnswer } from '../../../lib/contract/peers/join.js'
 import { OwnKeys } from '../../../lib/peer/keys/own-keys.js'
 import { KeyStore, makeKeyPair, type OwnCertificate } from '../../../lib/security/index.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'

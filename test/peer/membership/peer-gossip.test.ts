@@ -1,7 +1,7 @@
 /** How a manager treats workers' rows, depending on their node state in the store. */
 import t from 'tap'
-import { loadPeriodMs, managersScope } from '../../../lib/api/worker-rows.js'
 import { seededRandom } from '../../../lib/base/random.js'
+import { loadPeriodMs, managersScope } from '../../../lib/contract/peers/worker-rows.js'
 import { encodeGossip } from '../../../lib/overlay/gossip/messages.js'
 import { PeerGossip, type PeerGossipOptions } from '../../../lib/peer/membership/peer-gossip.js'
 import { encode } from '../../../lib/wire/index.js'

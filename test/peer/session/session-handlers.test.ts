@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { Assignments, SessionApi } from '../../../lib/api/session.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { type ErrorCode, SkeinError } from '../../../lib/base/errors.js'
+import type { Assignments, SessionApi } from '../../../lib/contract/peers/session.js'
 import type { CallOptions, RpcContext, RpcHandler } from '../../../lib/overlay/transport/index.js'
 import { installSessionHandlers } from '../../../lib/peer/session/session-handlers.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'

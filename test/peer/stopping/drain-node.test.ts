@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Cluster } from '../../../lib/api/types.js'
 import { SkeinError } from '../../../lib/base/errors.js'
+import type { Cluster } from '../../../lib/contract/cluster.js'
 import { drainNode } from '../../../lib/peer/stopping/drain-node.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 

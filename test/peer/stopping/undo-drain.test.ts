@@ -1,8 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
-import type { Cluster } from '../../../lib/api/types.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
+import type { Cluster } from '../../../lib/contract/cluster.js'
 import { Undraining } from '../../../lib/peer/stopping/undo-drain.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 

@@ -1,10 +1,10 @@
 // Invalid options, messages and membership changes. Undecodable input is covered in test/fuzz.
 import t, { type Test } from 'tap'
+import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { encodeConfChange, MemoryStorage, type Message, makeMessage, RawNode } from '../../../lib/raft/core/index.js'
 import { Raft } from '../../../lib/raft/raft.js'
 import { encodeFrame, frameHead, type RaftRunnerOptions, resolveRunnerOptions } from '../../../lib/raft/runner/index.js'
 import { Inbox } from '../../../lib/raft/runner/wire/inbox.js'
-import { processClock, processRandom } from '../../../lib/raft/system.js'
 import { bytes, Cluster, clusterId, ListMachine, voters } from './cluster.js'
 
 async function clusterFor(t: Test): Promise<Cluster> {
@@ -18,8 +18,8 @@ const good = {
   clusterId,
   stateMachine: new ListMachine(),
   transport: { send: () => true } as unknown as RaftRunnerOptions['transport'],
-  clock: processClock,
-  random: processRandom,
+  clock: systemClock,
+  random: systemRandom,
 } satisfies RaftRunnerOptions
 
 /** Options that are true or false. */

@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import t from 'tap'
 import { deferred } from '../../../../lib/base/deferred.js'
+import { systemClock } from '../../../../lib/base/system.js'
 import { Ticker } from '../../../../lib/raft/runner/elections/ticker.js'
-import { processClock } from '../../../../lib/raft/system.js'
 
 function busy(ms: number): void {
   const until = performance.now() + ms
@@ -13,7 +13,7 @@ function busy(ms: number): void {
 t.test('after a stall one tick passes, the others are counted as missed', async (t) => {
   let ticks = 0
   const { promise, resolve } = deferred()
-  const ticker = new Ticker(processClock, 10, () => {
+  const ticker = new Ticker(systemClock, 10, () => {
     ticks++
     if (ticks === 1) busy(105)
     else resolve()
@@ -37,7 +37,7 @@ t.test('what is in the sockets is read before a tick that came due meanwhile', a
   const [socket] = (await once(server, 'connection')) as [Socket]
   const order: string[] = []
   const { promise, resolve } = deferred()
-  const ticker = new Ticker(processClock, 20, () => {
+  const ticker = new Ticker(systemClock, 20, () => {
     order.push('tick')
     resolve()
   })
@@ -54,7 +54,7 @@ t.test('n ticks last at least n - 2 periods, however the event loop is kept busy
   const periodMs = 20
   const at: number[] = []
   const { promise, resolve } = deferred()
-  const ticker = new Ticker(processClock, periodMs, () => {
+  const ticker = new Ticker(systemClock, periodMs, () => {
     at.push(performance.now())
     // Stalls of every length, in timers before ours, in the poll phase and after it.
     busy((at.length * 7) % 45)

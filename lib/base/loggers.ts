@@ -1,0 +1,121 @@
+import { inspect } from 'node:util'
+import createDebug from 'debug'
+import { isError, messageOf } from './errors.js'
+import type { Logger } from './logger.js'
+import { visible } from './visible.js'
+
+/** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
+export function debugLogger(): Logger {
+  const to = (level: string) => {
+    const print = createDebug(`skein:${level}`)
+    return (o: object, msg: string): void => {
+      if (print.enabled) print('%s %o', visible(msg), o)
+    }
+  }
+  return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
+}
+
+/** The rate limit: enough lines to show what is wrong, too few for a lasting fault to flood the log. */
+const [linesMax, windowMs] = [10, 10_000]
+
+/** Allows `linesMax` lines in each window. The next allowed line reports how many were dropped. Pure. */
+export class LineLimit {
+  #beganMs = Number.NEGATIVE_INFINITY
+  #lines = 0
+  #leftOut = 0
+
+  /** The text to print; undefined if the line is dropped. */
+  pass(line: string, nowMs: number): string | undefined {
+    if (nowMs - this.#beganMs >= windowMs) {
+      this.#beganMs = nowMs
+      this.#lines = 0
+    }
+    if (this.#lines >= linesMax) {
+      this.#leftOut++
+      return undefined
+    }
+    this.#lines++
+    const more = this.#leftOut === 0 ? '' : ` (${this.#leftOut} lines before it were left out)`
+    this.#leftOut = 0
+    return `${line}${more}`
+  }
+}
+
+/** The default logger. It prints warnings and errors, one line each, so that users can see why a peer is waiting. */
+export function stderrLogger(write: (text: string) => void = toStderr, nowMs: () => number = () => performance.now()): Logger {
+  const debug = debugLogger()
+  const limit = new LineLimit()
+  const to =
+    (level: 'warn' | 'error') =>
+    (o: object, msg: string): void => {
+      debug[level](o, msg)
+      const line = limit.pass(logLine(o, msg), nowMs())
+      if (line !== undefined) write(`skein: ${line}\n`)
+    }
+  return { ...debug, warn: to('warn'), error: to('error') }
+}
+
+let unwritten = 0
+const ignore = (): void => undefined
+
+/** Ignores stream errors during this write, so that a closed terminal or pipe cannot crash the app. Its own writes still fail. */
+function toStderr(text: string): void {
+  const { stderr } = process
+  if (unwritten++ === 0) stderr.on('error', ignore)
+  const done = (): void => {
+    if (--unwritten === 0) stderr.off('error', ignore)
+  }
+  // The stream emits its error just after the callback.
+  stderr.write(text, () => setImmediate(done))
+}
+
+/** One line: the message, the fields that it lacks in brackets, and then the cause. Numbers are left to the message. */
+export function logLine(o: object, msg: string): string {
+  const fields = Object.entries(o).flatMap(([name, value]: [string, unknown]) => {
+    const texts = [value].flat().flatMap((each) => (each === undefined || typeof each === 'number' ? [] : textOf(each)))
+    return texts.every((text) => msg.includes(text)) ? [] : [{ name, text: texts.join(', ') }]
+  })
+  const isCause = ({ name }: { readonly name: string }): boolean => name === 'error' || name === 'why'
+  const facts = fields.filter((field) => !isCause(field)).map(({ name, text }) => `${name} ${text}`)
+  const head = facts.length === 0 ? msg : `${msg} (${facts.join(', ')})`
+  return visible(
+    [head, ...fields.filter(isCause).map(({ text }) => text)]
+      .join(': ')
+      .replace(/\s+/g, (gap) => (gap.includes('\n') ? ' ' : gap)),
+  )
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'object' && !isError(value)
+    ? inspect(value, { breakLength: Number.POSITIVE_INFINITY })
+    : messageOf(value)
+}
+
+export const loggerWords = 'expected debug, info, warn and error functions'
+
+export function isLogger(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  const logger = value as Partial<Logger>
+  return [logger.debug, logger.info, logger.warn, logger.error].every((act) => typeof act === 'function')
+}
+
+/** Wraps the app's logger so that it cannot throw. Only the first exception is reported. */
+export function guarded(logger: Logger): Logger {
+  let isTold = false
+  const to =
+    (level: keyof Logger) =>
+    (o: object, msg: string): void => {
+      try {
+        logger[level](o, msg)
+      } catch (error) {
+        if (!isTold) warnProcess(`the logger threw at ${level} "${msg}": ${messageOf(error)}`, error)
+        isTold = true
+      }
+    }
+  return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
+}
+
+/** Writes to stderr, where a developer would look for an uncaught exception. */
+export function warnProcess(words: string, error: unknown): void {
+  process.emitWarning(words, { type: 'SkeinWarning', ...(error instanceof Error && { detail: error.stack ?? '' }) })
+}

@@ -1,0 +1,41 @@
+/** The real clock, random source and name look-up. Peers and clients use them, and they are the defaults of skein/raft. */
+import { randomFillSync } from 'node:crypto'
+import { lookup } from 'node:dns/promises'
+import type { Clock } from './clock.js'
+import type { Random } from './random.js'
+
+export const systemClock: Clock = {
+  // Avoids `performance`, because loading that module adds a millisecond to every process start.
+  now() {
+    const [seconds, nanoseconds] = process.hrtime()
+    return seconds * 1000 + nanoseconds / 1e6
+  },
+  wallMs: () => Date.now(),
+  after(delayMs, act) {
+    const timer = setTimeout(act, delayMs)
+    return () => clearTimeout(timer)
+  },
+  every(periodMs, act) {
+    const timer = setInterval(act, periodMs)
+    return () => clearInterval(timer)
+  },
+}
+
+/** A pool of random bytes. Fetching each number separately would cost a hundred times as much. */
+const pool = Buffer.alloc(6 * 256)
+let used = pool.length
+
+/** 48 random bits as a fraction, not guessable. */
+export const systemRandom: Random = () => {
+  if (used === pool.length) {
+    randomFillSync(pool)
+    used = 0
+  }
+  used += 6
+  return pool.readUIntBE(used - 6, 6) / 2 ** 48
+}
+
+/** Uses the system resolver, including the hosts file. */
+export async function systemLookup(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true })).map(({ address }) => address)
+}

@@ -1,0 +1,38 @@
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { isDisconnect } from '../base/retry.js'
+import type { BackupOptions } from '../contract/backup.js'
+import { refuseUnknown } from '../contract/call-options.js'
+import type { ControlCaller } from '../contract/control.js'
+import { keyFromPassphrase } from '../security/index.js'
+
+/** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
+const triesMax = 5
+
+/** Implements `Cluster.backup`. The key is derived here, so the manager never sees the passphrase. */
+export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
+  refuseUnknown('backup', o, ['passphrase', 'signal'] satisfies (keyof BackupOptions)[])
+  const { passphrase, signal } = o
+  const { salt, key } = await keyFromPassphrase(passphrase)
+  let isBegun = false
+  for (let tries = 1; ; tries++) {
+    try {
+      for await (const piece of caller.stream('backup', { salt, key }, signal)) {
+        isBegun = true
+        yield piece
+      }
+      break
+    } catch (error) {
+      // Each manager produces a different file, so a partial backup cannot be resumed elsewhere.
+      const mayGoOn = !isBegun && tries < triesMax && isDisconnect(error) && !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')
+      if (!mayGoOn) throw isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? ofOlderRelease(error) : error
+    }
+  }
+  // An aborted stream ends without an error and would look complete.
+  if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+}
+
+function ofOlderRelease(cause: unknown): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  const words =
+    'backup: the manager that was asked runs release 0.1.0, which makes no backups; exchange one manager for a newer release, and ask that one: skein backup FILE --dir DIR on its machine'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release' }, { cause })
+}

@@ -1,0 +1,68 @@
+import { makeId } from '../base/ids.js'
+import type { Logger } from '../base/logger.js'
+import { guarded, isLogger, loggerWords, stderrLogger } from '../base/loggers.js'
+import { systemClock, systemRandom } from '../base/system.js'
+import { invalidOption, refuseUnknown, sharedOptions } from '../contract/call-options.js'
+import type { Client } from '../contract/cluster.js'
+import { Coordinator } from '../coordination/index.js'
+import { replicationOver } from '../machines/index.js'
+import { OptionWarnings } from '../model/option-warnings.js'
+import { clusterOver } from './cluster.js'
+import { CallQueue } from './connection/call-queue.js'
+import { ClientLinks } from './connection/client-links.js'
+import { LinkCaller } from './connection/link-caller.js'
+import { ManagerChoice } from './connection/manager-choice.js'
+import { PutGatherer } from './connection/put-gatherer.js'
+
+/**
+ * Connects to a cluster without joining it, and fails over between the managers in the URL. The manager token grants operator
+ * access. The worker token allows reads and use of the key-value store. The token is exchanged for a 12-hour certificate, which
+ * is renewed as needed. The link keeps the process alive until `stop()`.
+ * @param url `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
+ * @param o With `discover`, the client also fails over to managers that the URL does not name. Without `logger`, warnings go to stderr.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
+ * ERR_SKEIN_OTHER_CLUSTER,
+ * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
+ */
+export async function connect(
+  url: string,
+  o: { readonly signal?: AbortSignal; readonly discover?: boolean; readonly logger?: Logger } = {},
+): Promise<Client> {
+  refuseUnknown('connect', o, ['signal', 'discover', 'logger'], sharedOptions)
+  if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
+  if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
+  const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
+  new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
+  const links = new ClientLinks(url)
+  const choice = new ManagerChoice(links)
+  const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const caller = new CallQueue(new PutGatherer(linked, systemClock), systemClock)
+  const self = { node: `client-${makeId(systemRandom)}` }
+  const coordinator = new Coordinator({
+    caller,
+    clock: systemClock,
+    random: systemRandom,
+    logger,
+    self: () => self,
+  })
+  const stop = (): Promise<void> => {
+    o.signal?.removeEventListener('abort', stop)
+    return coordinator.stop().then(() => links.stop())
+  }
+  o.signal?.addEventListener('abort', stop, { once: true })
+  try {
+    await links.reach(o.signal)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  if (o.discover === true) void links.discoverManagers()
+  const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head), logger)
+  return {
+    ...cluster,
+    ...coordinator.api,
+    ...replicationOver({ caller, clock: systemClock }, logger),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
+}

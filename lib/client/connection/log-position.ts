@@ -1,0 +1,48 @@
+/** Resumes followed logs after a leader change. The new request overlaps the old, and duplicate lines are dropped. Pure. */
+import type { LogLine, LogRequest } from '../../contract/logs.js'
+
+/** A resumed request starts this long before the newest line, because node clocks differ and lines arrive with delays. */
+const overlapMs = 30_000
+
+/** How far one stream of one task was read. */
+interface Reached {
+  atMs: number
+  /** The number of lines read with the timestamp `atMs`. */
+  count: number
+  /** After resuming, the number of duplicates still expected at `atMs`. Undefined once a new line has arrived. */
+  repeats: number | undefined
+}
+
+/** A reader's position in followed logs. */
+export class LogPosition {
+  readonly #request: LogRequest
+  readonly #reached = new Map<string, Reached>()
+  #newestMs: number | undefined
+
+  constructor(request: LogRequest) {
+    this.#request = request
+  }
+
+  /** The request that starts or resumes the stream. */
+  request(): LogRequest {
+    if (this.#newestMs === undefined) return this.#request
+    for (const each of this.#reached.values()) each.repeats = each.count
+    // `tail` applies only to the first request.
+    const { tail: _, ...request } = this.#request
+    return { ...request, sinceMs: Math.max(request.sinceMs ?? 0, this.#newestMs - overlapMs) }
+  }
+
+  /** False for a line that the reader has already received. */
+  isNew({ task, stream, at }: Pick<LogLine, 'task' | 'stream' | 'at'>): boolean {
+    const atMs = at.getTime()
+    const key = `${task} ${stream}`
+    const reached = this.#reached.get(key)
+    if (reached?.repeats !== undefined) {
+      if (atMs < reached.atMs) return false
+      if (atMs === reached.atMs && reached.repeats-- > 0) return false
+    }
+    this.#newestMs = Math.max(this.#newestMs ?? atMs, atMs)
+    this.#reached.set(key, { atMs, count: reached?.atMs === atMs ? reached.count + 1 : 1, repeats: undefined })
+    return true
+  }
+}

@@ -1,0 +1,26 @@
+/** The goal that a change of a service waits for. Pure. */
+
+import type { Service } from '../../contract/service-state.js'
+import type { Goal } from '../../contract/watch.js'
+import { isScaledOrRelabelled } from '../../model/service.js'
+
+/** `scale` also stands for a change of labels. Neither concerns the rollout. */
+export type ChangeKind = 'deploy' | 'scale' | 'restart'
+
+export type ServiceGoal = Extract<Goal, { type: 'converged' }>
+
+/** @param service As the change has returned it. */
+export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: Service): ServiceGoal {
+  return {
+    type: 'converged',
+    service: id,
+    specVersion,
+    ...(kind === 'scale' && rollout?.phase === 'paused' && { acceptsPause: true }),
+    ...(kind === 'restart' && spec.mode?.schedule !== undefined && { awaitsRun: true }),
+  }
+}
+
+/** Tells from the answer to a write what it has changed. */
+export function kindOfWrite({ previous, spec }: Service): ChangeKind {
+  return previous !== undefined && isScaledOrRelabelled(previous, spec) ? 'scale' : 'deploy'
+}

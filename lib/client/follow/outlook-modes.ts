@@ -1,0 +1,39 @@
+/** What "converged" means for jobs and global services. Pure. */
+
+import type { Service } from '../../contract/service-state.js'
+import type { Task } from '../../contract/tasks.js'
+import type { Outlook } from './outlook.js'
+
+/** @param replicated The outlook of a replicated service, from which the other modes differ. */
+export function outlookInMode(
+  service: Service,
+  tasks: readonly Task[],
+  replicated: (service: Service, tasks: readonly Task[]) => Outlook,
+): Outlook {
+  const { job, desired, spec } = service
+  // A paused or down node gets the new version when it returns, so its slot is not waited for.
+  const awaited = tasks.filter(({ suspended }) => !suspended)
+  if (job === undefined) return replicated({ ...service, desired: desired - tasks.filter(runsOnPausedNode).length }, awaited)
+  const { progress } = replicated(service, awaited)
+  // A scheduled job has converged once its schedule is stored.
+  const isScheduled = spec.mode?.schedule !== undefined
+  return {
+    progress: { ...progress, phase: 'rolling', running: job.completed },
+    isReached: isScheduled || job.state === 'succeeded',
+    onTrial: [],
+    exhausted: job.state === 'failed' && !isScheduled ? awaited.find(({ exhausted }) => exhausted) : undefined,
+  }
+}
+
+/** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
+export function isAtWork({ job, gate, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
+  if (gate !== undefined) return gate.state === 'waiting'
+  const states = new Set(tasks.filter((task) => task.specVersion === specVersion && !task.away).map(({ observed }) => observed))
+  if (job !== undefined) return states.has('running') || states.has('starting')
+  // The task's node ends a start that never becomes healthy.
+  return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined
+}
+
+function runsOnPausedNode({ suspended, observed, desired, away }: Task): boolean {
+  return suspended === true && observed === 'running' && desired === 'running' && !away
+}

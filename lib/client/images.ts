@@ -1,0 +1,115 @@
+/** The parts of `Cluster` for images, registries and volumes. */
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import type { Call } from '../contract/call.js'
+import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
+import { type ControlCaller, type ControlVerbs, readParams, type Verb } from '../contract/control.js'
+import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../contract/images.js'
+import { passwordCharsMax } from '../contract/images.js'
+import { dockerHub } from '../model/image.js'
+import type { ServiceSpec } from '../model/service.js'
+import { invalid } from '../model/validate.js'
+
+type Caller = <V extends Verb>(
+  verb: V,
+  params: ControlVerbs[V][0],
+  o?: Call,
+  own?: readonly string[],
+) => Promise<ControlVerbs[V][1]>
+
+export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
+  const call: Caller = async (verb, params, o, own) => await caller.call(verb, readParams(verb, params), headOf(verb, o, own))
+  return {
+    images: {
+      // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
+      pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
+      build: (spec, o) => buildImage(call, spec, o),
+    },
+    registries: {
+      async login(spec, o) {
+        refuseUnknown('registries.login', spec, ['registry', 'username', 'password'])
+        const { registry = dockerHub, username, password } = spec
+        // Checked here, because the schema's error would quote the value.
+        if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
+          throw invalid('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
+        return await call('registries.login', { registry, username, password }, o)
+      },
+      logout: async (registry, o) => void (await call('registries.logout', { registry }, o)),
+      list: (o) => call('registries.list', {}, o),
+    },
+    volumes: {
+      list: (o) => call('volumes.list', {}, o),
+      get: (name, o) => call('volumes.get', { name }, o),
+      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, ['empty']),
+      reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
+      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, ['force'])),
+    },
+  }
+}
+
+async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
+  const plain = () => call('images.pin', { spec }, o, ['onWarning'])
+  if (o?.onWarning === undefined) return await plain()
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, ['onWarning']).catch(
+    (error: unknown) => {
+      if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
+      throw error
+    },
+  )
+  for (const warning of warnings) o.onWarning(warning)
+  return pinned
+}
+
+const buildKeys = [
+  'context',
+  'image',
+  'dockerfile',
+  'dockerfileInline',
+  'args',
+  'labels',
+  'target',
+  'network',
+  'platform',
+  'noCache',
+  'pull',
+]
+/** The deadline of each call. The build as a whole has none. */
+const stepMs = 60_000
+
+async function buildImage(call: Caller, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
+  refuseUnknown('images.build', spec, buildKeys)
+  refuseUnknown('images.build', o, ['signal', 'onOutput'], sharedOptions)
+  const { context: _context, dockerfileInline: _inline, ...settings } = spec
+  const { openContext } = await import('../images/index.js')
+  const { dockerfile, registries, pieces } = await openContext(spec)
+  const step = { ...signalOf(o), deadlineMs: stepMs }
+  const asked = (await call('status', {}, step)).node
+  const { nodeName, ...build } = await call(
+    'builds.start',
+    { node: asked, registries, settings: { ...settings, dockerfile } },
+    step,
+  )
+  try {
+    let offset = 0
+    for await (const data of pieces) {
+      const isRunning = await call('builds.feed', { ...build, offset, data }, step)
+      if (!isRunning) break
+      offset += data.length
+    }
+    await call('builds.feed', { ...build, offset, data: new Uint8Array() }, step)
+    for (let from = 0; ; ) {
+      const { lines, next, end } = await call('builds.read', { ...build, from }, step)
+      for (const line of lines) o.onOutput?.(line)
+      from = next
+      if (end === undefined) continue
+      const { digest, failure } = end
+      if (failure !== undefined)
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `building ${spec.image} on ${nodeName}: ${failure}`, { what: 'build' })
+      const isPushed = digest !== undefined
+      return { image: isPushed ? `${spec.image}@${digest}` : spec.image, isPushed, node: build.node, nodeName }
+    }
+  } finally {
+    // If this call fails, the node drops the build by itself after two minutes.
+    await call('builds.end', build, { deadlineMs: 2_000 }).catch(() => undefined)
+  }
+}

@@ -1,0 +1,188 @@
+/** The public `kv` object. */
+
+import * as v from 'valibot'
+import { assert } from '../../base/assert.js'
+import { toBytes } from '../../base/bytes.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { type Logger, silentLogger } from '../../base/logger.js'
+import { settlesWithin } from '../../base/pause.js'
+import type { CallHead } from '../../contract/call.js'
+import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../contract/call-options.js'
+import { type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from '../../contract/control.js'
+import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from '../../contract/kv.js'
+import type { Version } from '../../contract/objects.js'
+import { ttlSchema, ttlWords, type WireWrite } from '../../contract/state-verbs.js'
+import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
+import type { OptionWarnings } from '../../model/option-warnings.js'
+import { EphemeralKeys } from './ephemeral-keys.js'
+import { watchKeys } from './kv-watch.js'
+
+/** Resolves with the lease that ends with this peer or client. */
+export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string; readonly signal: AbortSignal }>
+type Page = ControlVerbs['kv.list'][1]
+
+const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
+
+export function kvOver(
+  caller: ControlCaller,
+  clock: Clock,
+  warnings: OptionWarnings,
+  processLease: ProcessLease | undefined,
+  logger: Pick<Logger, 'warn'> = silentLogger,
+): KV {
+  const ephemeralKeys = new EphemeralKeys(logger)
+  const call = async <V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead) =>
+    await caller.call(verb, readParams(verb, params), head)
+  const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
+    const params = readParams('kv.transaction', {
+      checks: itemsOf('checks', checks).map(checkOf),
+      writes: itemsOf('writes', writes).map(writeOf),
+    })
+    refuseTooLarge([...params.checks, ...params.writes])
+    const firstEphemeral = writes.find(isEphemeral)
+    if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
+    assert(processLease !== undefined, 'peers and clients have a lease for their keys')
+    const endMs = clock.now() + head.deadlineMs
+    const opened = processLease(head)
+    if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
+      const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
+    }
+    const { id: lease, signal: leaseEnd } = await opened
+    ephemeralKeys.willWrite(firstEphemeral.key, leaseEnd)
+    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease } : write))
+    return await caller.call(
+      'kv.transaction',
+      { ...params, writes: leased },
+      { ...head, deadlineMs: Math.max(1, endMs - clock.now()) },
+    )
+  }
+  return {
+    get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, headOf('kv.get', o, ['stale']))) ?? undefined,
+    async read(key, o) {
+      const reading = await call('kv.read', { key }, headOf('kv.read', o))
+      return { ...reading, value: reading.value } // the wire omits an undefined value
+    },
+    async put(key, value, o) {
+      const head = headOf('kv.put', o, putOptions)
+      warnings.bareNumber('kv.put', o, 'ttlMs')
+      const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
+      const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) })
+      if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
+      checkPutWithLifetime(params, ttlMs, ephemeral)
+      const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+      return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+    },
+    async delete(key, o, ...extra) {
+      warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
+      await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
+    },
+    list(prefix, o) {
+      headOf('kv.list', o)
+      return keyList((after) => call('kv.list', { prefix, ...(after !== undefined && { after }) }, headOf('kv.list', o)))
+    },
+    watch(prefix, o) {
+      warnings.bareNumber('kv.watch', o, 'since')
+      refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
+      if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
+      const params = readStreamParams(
+        'watch',
+        { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) },
+        'kv.watch',
+      )
+      return watchKeys(caller, clock, params, o?.signal)
+    },
+    onLost: (listener) => ephemeralKeys.onLost(listener),
+    transaction: async (checks, writes, o) => await transact(checks, writes, headOf('kv.transaction', o)),
+    async increment(key, by = 1, o = undefined) {
+      warnings.bareNumber('kv.increment', o, 'ttlMs')
+      return await call(
+        'kv.increment',
+        { key, by, ...(o?.ttlMs !== undefined && { ttlMs: o.ttlMs }) },
+        headOf('kv.increment', o, ['ttlMs']),
+      )
+    },
+  }
+}
+
+/** The entries and the version share the first page, which is read when either is first used. */
+function keyList(read: (after: string | undefined) => Promise<Page>): KeyList {
+  let first: Promise<Page> | undefined
+  const firstPage = (): Promise<Page> => {
+    first ??= read(undefined)
+    return first
+  }
+  async function* entries(): AsyncGenerator<KeyEntry> {
+    for (let page = await firstPage(); ; page = await read(page.items.at(-1)?.key)) {
+      yield* page.items
+      if (!page.more) return
+    }
+  }
+  const list: AsyncIterable<KeyEntry> = entries()
+  return Object.defineProperty(list, 'version', { get: async () => (await firstPage()).version }) as KeyList
+}
+
+/** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
+function checkPutWithLifetime({ key, value, ifVersion }: ControlVerbs['kv.put'][0], ttlMs: unknown, ephemeral: unknown): void {
+  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `kv.put: ttlMs: ${ttlWords}`, ttlMs)
+  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'kv.put: ephemeral: expected true or false', ephemeral)
+  // A condition repeats the key.
+  const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
+  if (size <= transactionBytesMax) return
+  const words = `kv.put: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size, limit: transactionBytesMax })
+}
+
+function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
+  if (!Array.isArray(items))
+    throw invalidOption(what, `kv.transaction: ${what}: expected an array, which may be empty`, undefined)
+  if (items.length <= transactionItemsMax) return items
+  const words = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: items.length, limit: transactionItemsMax })
+}
+
+function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
+  const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
+  if (size <= transactionBytesMax) return
+  const words = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'transaction', size, limit: transactionBytesMax })
+}
+
+function checkOf(check: KeyCheck, at: number): unknown {
+  const path = `checks.${at}`
+  refuseUnknown(`kv.transaction: ${path}`, check, ['key', 'version', 'value'])
+  const { key, version, value }: { key: string; version?: unknown; value?: Uint8Array | string } = { ...check }
+  if (version === undefined && value === undefined)
+    throw invalidOption(
+      path,
+      `kv.transaction: ${path}: expected { key, version }, { key, version: 'absent' } or { key, value }`,
+      undefined,
+    )
+  return { key, version, value: value === undefined ? undefined : toBytes(value) }
+}
+
+function writeOf(write: KeyWrite, at: number): WireWrite {
+  const path = `writes.${at}`
+  const given: { key: string; value?: Uint8Array | string; delete?: boolean } & KeyLifetime = { ...write }
+  const { key, value, ttlMs, ephemeral = false } = given
+  refuseUnknown(
+    `kv.transaction: ${path}`,
+    write,
+    given.delete === true ? ['key', 'delete'] : ['key', 'value', 'delete', 'ttlMs', 'ephemeral'],
+  )
+  if (given.delete === true) return { key }
+  if (value === undefined)
+    throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
+  if (typeof ephemeral !== 'boolean')
+    throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
+  return { key, value: toBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
+}
+
+function isEphemeral(write: KeyWrite): boolean {
+  return 'ephemeral' in write && write.ephemeral === true
+}
+
+function conditionOf<T>(o: { readonly ifVersion?: T } | undefined): { readonly ifVersion?: T } {
+  return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
+}

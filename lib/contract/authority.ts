@@ -1,0 +1,38 @@
+/** Join tokens and root certificates. */
+import type { NodeRole } from '../model/node.js'
+import type { Call } from './call.js'
+import type { RouteCertificate } from './routes.js'
+
+/** The cluster's root certificates. */
+export interface CertificateAuthority {
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
+  /** Newest first. The newest root issues new certificates. */
+  readonly roots: readonly {
+    /** SHA-256 of the certificate, in hex: what join tokens pin. */
+    readonly digest: string
+    /** Certificates issued by a `retired` root are accepted only for renewal. */
+    readonly state: 'trusted' | 'retired'
+    readonly notAfter: Date
+  }[]
+  /** During a rotation, the live nodes that still use a certificate from the old root. */
+  readonly waitingFor: readonly string[]
+  /** The certificates of HTTP routes. Absent if no route has `tls`, and before release 0.5.0. */
+  readonly routes?: readonly RouteCertificate[]
+}
+
+export interface Tokens {
+  /** Replaces this role's join token and returns the new join string. Existing members are not affected. */
+  rotate(role: NodeRole, o?: Call): Promise<string>
+}
+
+export interface Authority {
+  show(o?: Call): Promise<CertificateAuthority>
+  /**
+   * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The
+   * manager join string (or founding token) and all operator clients, including this client, lose access at once. Get the new
+   * string on a manager, with `peer.invite('manager')` or `skein invite manager`.
+   * @throws ERR_SKEIN_PRECONDITION while a rotation is under way
+   */
+  rotate(o?: Call): Promise<CertificateAuthority>
+}

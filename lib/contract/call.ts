@@ -1,0 +1,49 @@
+/** The options and limits of every call. */
+
+/** Longest time one call may be given, in milliseconds. */
+export const deadlineMsMax = 3_600_000
+/** Longest request id. */
+export const requestIdCharsMax = 128
+
+/**
+ * Options of one call. Unknown options are refused with ERR_SKEIN_INVALID_OPTION. `deadlineMs` counts from now (default 10,000,
+ * at most an hour). A write that misses its deadline may still have been applied.
+ */
+export interface Call {
+  readonly signal?: AbortSignal
+  readonly deadlineMs?: number
+  readonly requestId?: string
+}
+
+/**
+ * Options of a call that changes what runs. It returns as soon as the change is recorded, or with `wait: true` once the change is
+ * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
+ * that
+ * are down are not waited for.
+ *
+ * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end.
+ * Any other wait ends after a minute without progress, or
+ * after an hour. A newly running replica counts as progress, and so does a process that is still stopping. A failed wait does
+ * not undo the change.
+ */
+export interface WaitingCall extends Call {
+  /** @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline */
+  readonly wait?: boolean
+}
+
+/** Metadata sent with a call's parameters. `requestId` makes a retried write apply exactly once. */
+export interface CallHead {
+  readonly requestId: string
+  readonly deadlineMs: number
+  readonly signal?: AbortSignal
+  /** The node on whose behalf the call is made. Always set for a worker's key. A node has less authority than an operator. */
+  readonly by?: string
+  /** See `StoreCommand.who`. */
+  readonly who?: string | undefined
+}
+
+/**
+ * ERR_SKEIN_BUSY reaches the caller after this time. If a refusal came within the same turn, an app that retries at once would
+ * never yield to the event loop, and would block the renewals of its own leases.
+ */
+export const busyPauseMs = 50

@@ -1,0 +1,75 @@
+/**
+ * The public types of `createPeer` and `connect`. Names are camelCase and include units, and dates are `Date` objects.
+ * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
+ * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
+ */
+
+import type { NodeRole } from '../model/node.js'
+import type { Authority, Tokens } from './authority.js'
+import type { BackupOptions } from './backup.js'
+import type { Call } from './call.js'
+import type { ClusterEvent, EventOptions } from './events.js'
+import type { Images, Registries } from './images.js'
+import type { Jobs } from './jobs.js'
+import type { KV } from './kv.js'
+import type { Coordination } from './leases.js'
+import type { Replication } from './machines.js'
+import type { Networks } from './networks.js'
+import type { Nodes } from './nodes.js'
+import type { Configs, Secrets } from './payloads.js'
+import type { UrlWhy } from './routes.js'
+import type { Services } from './services.js'
+import type { Status } from './status.js'
+import type { Tasks } from './tasks.js'
+import type { Topics } from './topics.js'
+import type { Volumes } from './volumes.js'
+import type { Change, Followed, FollowOptions, Goal, WatchOptions } from './watch.js'
+
+/** The cluster, from any peer or client; followers forward to the leader. */
+export interface Cluster extends Topics, Coordination {
+  readonly services: Services
+  readonly tasks: Tasks
+  readonly jobs: Jobs
+  /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
+  why(url: string, o?: Call & { readonly address?: string }): Promise<UrlWhy>
+  readonly nodes: Nodes
+  readonly secrets: Secrets
+  readonly configs: Configs
+  readonly networks: Networks
+  readonly images: Images
+  readonly registries: Registries
+  readonly volumes: Volumes
+  readonly kv: KV
+  /**
+   * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
+   * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
+   */
+  watch(o?: WatchOptions): AsyncIterable<Change>
+  /**
+   * Yields the progress of several goals, using one watch, until each is reached or has failed. A failed goal is yielded as
+   * `failed` and does not affect the others.
+   * @throws ERR_SKEIN_ABORTED
+   */
+  follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
+  /** Yields what has happened in the cluster, oldest first. A bounded number of events is kept. */
+  events(o?: EventOptions): AsyncIterable<ClusterEvent>
+  /** The cluster's status as seen by the contacted peer. */
+  clusterStatus(o?: Call): Promise<Status>
+  /** The join string for the next machine. */
+  invite(role: NodeRole, o?: Call): Promise<string>
+  readonly tokens: Tokens
+  readonly ca: Authority
+  /**
+   * Streams the cluster's current state as one encrypted file. `writeBackup` saves the file, and `restoreBackup` founds a
+   * cluster from it. See docs/backup.md for the contents. The passphrase never leaves this process. Iterate only once.
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older
+   * release), ERR_SKEIN_ABORTED
+   */
+  backup(o: BackupOptions): AsyncIterable<Uint8Array>
+}
+
+/** What `connect` gives: a `Cluster` to work with, over a link of its own. */
+export interface Client extends Cluster, Replication, AsyncDisposable {
+  /** Closes the link, so that the process can exit. Idempotent. */
+  stop(): Promise<void>
+}

@@ -1,0 +1,105 @@
+/** The public types of networks and endpoints. */
+
+import type { Agent } from 'node:http'
+import type { EngineNetwork } from '../model/network.js'
+import type { ResolvedPort } from '../model/port.js'
+import type { Call } from './call.js'
+import type { Filter, List, Meta } from './objects.js'
+
+/** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
+export interface Network extends Meta {
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly engine?: EngineNetwork
+}
+
+export interface NetworkSpec {
+  readonly name: string
+  /** Applies to containers only. */
+  readonly engine?: EngineNetwork
+  readonly labels?: Readonly<Record<string, string>>
+}
+
+export interface Networks {
+  /**
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (over 1,000 networks), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a
+   * worker's key)
+   */
+  create(spec: NetworkSpec, o?: Call): Promise<Network>
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  get(ref: string, o?: Call): Promise<Network>
+  list(filter?: Filter, o?: Call): Promise<List<Network>>
+  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default` */
+  remove(ref: string, o?: Call): Promise<void>
+}
+
+/** The address of a running task, as reported by its node. */
+export interface Endpoint {
+  /** Task id. */
+  readonly task: string
+  /** `web.1` */
+  readonly name: string
+  readonly service: string
+  readonly serviceName: string
+  readonly slot: number
+  /** Node id. */
+  readonly node: string
+  /** The sorted names of the networks on which the endpoint is visible. */
+  readonly networks: readonly string[]
+  /** The node's host, as the node advertises itself. */
+  readonly host: string
+  /** The first 16 ports of `host` that lead to this very task. If the service declares none: the task's variable PORT. */
+  readonly ports: readonly number[]
+  /** The published ports of the service, if it has any. */
+  readonly published?: readonly ResolvedPort[]
+  /** `draining`: the task is stopping. */
+  readonly state: 'ready' | 'draining'
+  /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */
+  readonly eligible: boolean
+  /** The addresses given to `peer.announce`. Such an endpoint has no task: `task` is `name@node`, and `slot` is 0. */
+  readonly announced?: Readonly<Record<string, string>>
+  /** The task's last health probe failed. The endpoint is then eligible only while no task of its service is healthy. */
+  readonly failing?: true
+}
+
+/** An endpoint as last delivered and as it is now. Intermediate changes are merged. */
+export interface EndpointChange {
+  readonly prev: Endpoint | undefined
+  readonly next: Endpoint | undefined
+}
+
+export interface EndpointFilter {
+  /** Name or id of a service. */
+  readonly service?: string
+  /** Name of a network. */
+  readonly network?: string
+}
+
+/**
+ * Service endpoints, read from this process's memory without a network call. The last known state stays available while managers
+ * are unreachable. A worker sees the networks of its own tasks. A manager sees all networks.
+ */
+export interface Endpoints {
+  /** The current endpoints, ordered by service and slot. */
+  list(filter?: EndpointFilter): readonly Endpoint[]
+  /**
+   * Yields the current endpoints, then the changes since the previous read, however slow the reader is. Ends when the signal
+   * aborts or the peer stops.
+   */
+  watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
+  /** One eligible endpoint, a different one in turn. Undefined if there is none. @param service `shop_web`, `web.shop` or an id. */
+  pick(service: string): Endpoint | undefined
+  /**
+   * A loopback address that passes each TCP connection to a healthy task on any node, until the peer stops.
+   * @param port A port's name, or the number on which the tasks listen. Default: the unnamed port, or else the first.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
+   */
+  address(service: string, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
+  /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/names.md. */
+  agent(): Agent
+  /** As `agent`, for `fetch('http://web/', { dispatcher })`. */
+  dispatcher(): FetchDispatcher
+}
+
+/** The `dispatcher` option of Node's `fetch`. The DOM's types do not have that option. */
+export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatcher } ? NonNullable<Dispatcher> : object

@@ -1,0 +1,111 @@
+/** Nodes: their states, availability, labels and roles. */
+
+import type { HostProblem } from '../drivers/engine-store.js'
+import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
+import type { Call, WaitingCall } from './call.js'
+import type { List, Meta } from './objects.js'
+
+export interface Node extends Meta {
+  readonly name: string
+  readonly role: NodeRole
+  /** The target role of a promotion or demotion in progress. */
+  readonly becoming: NodeRole | undefined
+  readonly availability: Availability
+  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time. */
+  readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
+  readonly state: NodeState
+  readonly why: string
+  readonly leader: boolean
+  /** The node's role in Raft. Undefined for workers. */
+  readonly raft: 'leader' | 'voter' | 'learner' | undefined
+  readonly address: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly description: NodeDescription | undefined
+  readonly reserved: { readonly cpus: number; readonly memoryBytes: number }
+  /** Tasks that run or are about to. */
+  readonly tasks: number
+  /** The load that the node reports by gossip. Undefined if the node is down or has not reported for three minutes. */
+  readonly load: NodeLoad | undefined
+}
+
+/**
+ * A node's report on its machine and process. It is sent once a minute, and after a change of 10% (at most every 10 s). The
+ * scheduler does not use it.
+ */
+export interface NodeLoad {
+  /** Used part of the machine's CPU, 0..1, a moving average over some seconds. */
+  readonly cpu: number
+  readonly memoryFreeBytes: number
+  /** How late the process's timers are, a moving average in milliseconds. */
+  readonly lagMs: number
+  /**
+   * Free bytes on the data directory's disk. Absent for a node without a directory. Release 0.1.0 omits this field and the
+   * following fields. Lists of over 5,000 nodes include them only for managers.
+   */
+  readonly diskFreeBytes?: number
+  /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
+  readonly syncMs?: number
+  /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
+  readonly datagrams?: boolean
+  readonly certificateEnds?: Date
+  /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
+  readonly clockAheadMs?: number
+}
+
+export interface Nodes {
+  get(ref: string, o?: Call): Promise<Node>
+  list(o?: Call): Promise<List<Node>>
+  /**
+   * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
+   * for a few seconds. The default deadline is one minute.
+   */
+  checkHosts(o?: Call & { readonly node?: string }): Promise<readonly HostReport[]>
+  /** Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended. */
+  drain(ref: string, o?: DrainCall): Promise<Node>
+  /** Assigns the node no new tasks. Running tasks stay. */
+  pause(ref: string, o?: Call): Promise<Node>
+  /**
+   * Lets the node receive tasks again.
+   * @throws ERR_SKEIN_FORBIDDEN (a worker's key, unless that same key had paused or drained its node)
+   */
+  activate(ref: string, o?: Call): Promise<Node>
+  /**
+   * Sets labels; null removes a label.
+   * @throws ERR_SKEIN_TOO_LARGE (over 64 KiB, or over 8 MiB of data for all nodes together)
+   */
+  label(ref: string, labels: Readonly<Record<string, string | null>>, o?: Call): Promise<Node>
+  /**
+   * Promotes a worker to manager. The node keeps its process, tasks and name, and votes once it has caught up. `becoming` is set
+   * until the role has changed. On a manager, the call only cancels a pending demotion.
+   * @throws ERR_SKEIN_PRECONDITION if the node is down or has no listen address
+   */
+  promote(ref: string, o?: Call): Promise<Node>
+  /**
+   * Demotes a manager to worker. The node transfers leadership, leaves Raft and deletes the cluster's records and keys. Its
+   * tasks keep running.
+   * @throws ERR_SKEIN_PRECONDITION for the last manager, and while too few others answer to keep the quorum
+   */
+  demote(ref: string, o?: Call): Promise<Node>
+  /**
+   * Removes a node permanently. A manager leaves Raft first, which needs a majority of the managers.
+   * @throws ERR_SKEIN_PRECONDITION if the node is up and `force` is not set, if quorum would be lost, or if a manager did not
+   * leave Raft in time. In the last case the demotion continues, and the removal must be repeated.
+   */
+  remove(ref: string, o?: Call & { readonly force?: boolean }): Promise<void>
+}
+
+export interface DrainCall extends WaitingCall {
+  /**
+   * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
+   * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
+   */
+  readonly timeoutMs?: number
+}
+
+/** What keeps containers from working on one node. */
+export interface HostReport {
+  readonly node: string
+  readonly nodeName: string
+  /** Empty if all is well. */
+  readonly problems: readonly HostProblem[]
+}

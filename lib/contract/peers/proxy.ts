@@ -1,0 +1,18 @@
+/** The leader's requests to the proxies. */
+import type { TaskPort } from '../../model/port.js'
+
+export type ProxyRequest =
+  | { readonly type: 'hold'; readonly service: string; readonly forMs: number }
+  | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
+  /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
+  | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
+  /** Asks whether a local task accepts connections. */
+  | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
+
+export interface ProxyAnswer {
+  readonly problem?: string | undefined
+  /** The node's addresses at which the listener is reached. */
+  readonly addresses?: readonly string[] | undefined
+}
+
+export type AskProxy = (node: string, request: ProxyRequest, signal: AbortSignal) => Promise<unknown>

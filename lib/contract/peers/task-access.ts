@@ -1,0 +1,57 @@
+/** Requests that the leader passes on to the node of a running task: exec and stats. */
+import * as v from 'valibot'
+
+/** Input and output travel in pieces of at most this size, so that they do not hold up a link. */
+export const pieceBytesMax = 64 * 1024
+
+const side = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
+
+const size = v.object({ columns: side, rows: side })
+
+const id = v.pipe(v.string(), v.nonEmpty(), v.maxLength(64))
+
+const piece = v.pipe(
+  v.custom<Uint8Array>((value) => value instanceof Uint8Array, 'expected bytes'),
+  v.maxLength(pieceBytesMax),
+)
+
+const command = v.pipe(v.array(v.pipe(v.string(), v.excludes('\0'))), v.nonEmpty('expected a command'), v.maxLength(1024))
+
+const amount = v.pipe(v.number(), v.finite())
+
+export const taskRequestSchema = v.variant('type', [
+  v.object({ type: v.literal('exec'), id, command, terminal: v.optional(size), hasInput: v.boolean() }),
+  // Null ends the input.
+  v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
+  v.object({ type: v.literal('stats') }),
+])
+
+export const taskAnswerSchema = v.variant('type', [
+  v.object({ type: v.literal('started'), task: id }),
+  v.object({ type: v.literal('output'), stream: v.picklist(['stdout', 'stderr']), data: piece }),
+  v.object({ type: v.literal('exit'), code: amount }),
+  v.object({
+    type: v.literal('stats'),
+    stats: v.object({
+      cpus: amount,
+      memoryBytes: amount,
+      memoryLimitBytes: amount,
+      pids: amount,
+      receivedBytes: amount,
+      sentBytes: amount,
+      readBytes: amount,
+      writtenBytes: amount,
+    }),
+  }),
+])
+
+export type TaskRequest = v.InferOutput<typeof taskRequestSchema>
+
+export type TaskAnswer = v.InferOutput<typeof taskAnswerSchema>
+
+/** Sends a request to a task on a node. */
+export type AskTask = (node: string, task: string, request: TaskRequest, signal: AbortSignal) => AsyncIterable<TaskAnswer>
+
+export function* piecesOf(data: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < data.length; at += pieceBytesMax) yield data.subarray(at, at + pieceBytesMax)
+}

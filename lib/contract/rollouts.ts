@@ -1,0 +1,43 @@
+/** The public types of rollouts, rollbacks, plans and drains. */
+import type { ServiceSpec } from '../model/service.js'
+import type { ServicePlan } from '../model/service-plan.js'
+import type { Call, WaitingCall } from './call.js'
+import type { Service } from './service-state.js'
+
+/** The current version of a service, or an earlier version that a rollback can restore. */
+export interface ServiceVersion {
+  readonly specVersion: number
+  readonly isCurrent: boolean
+  /** Absent for the current version. `unproven`: the version was replaced before it had passed its trial in all slots. */
+  readonly verdict?: 'good' | 'failed' | 'unproven'
+  readonly replacedAt?: Date
+  readonly image?: string
+  readonly command: readonly string[]
+  /** Names of the secrets that the version needs. */
+  readonly secrets: readonly string[]
+  readonly configs: readonly string[]
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
+}
+
+export interface ServiceRollouts {
+  /**
+   * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
+   * good version that differs from the current spec.
+   * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
+   * ERR_SKEIN_INVALID_OPTION if `to` is not kept
+   */
+  rollback(ref: string, o?: WaitingCall & { readonly to?: number }): Promise<Service>
+  /** The current version and the kept versions, newest first. */
+  versions(ref: string, o?: Call): Promise<readonly ServiceVersion[]>
+  /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  pauseRollout(ref: string, o?: Call): Promise<Service>
+  /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
+  plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
+  /** Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed. */
+  planAll(specs: readonly ServiceSpec[], o?: Call): Promise<readonly ServicePlan[]>
+  /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
+  apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
+}

@@ -1,0 +1,59 @@
+/** The verbs about HTTP routes, and the requests that the leader sends to the proxies for them. */
+import * as v from 'valibot'
+import { holdMsMax } from '../model/http-route.js'
+
+export interface Hold {
+  /** The service's name. */
+  readonly service: string
+  /** The names of the live nodes that did not confirm. */
+  readonly unconfirmed: readonly string[]
+}
+
+export interface PathStep {
+  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'healthy task' | 'port'
+  readonly state: 'ok' | 'warning' | 'broken'
+  readonly text: string
+}
+
+/** The path of a request, from the name in its URL to the port of a task. */
+export interface UrlWhy {
+  readonly url: string
+  readonly steps: readonly PathStep[]
+  /** The first broken step. Absent if the URL should answer. */
+  readonly broken?: PathStep
+  /** Set if a manager without a quorum answered. */
+  readonly stale?: boolean
+}
+
+/** The certificate of a host of the HTTP routes. */
+export interface RouteCertificate {
+  readonly host: string
+  /** The name of a service with a route for the host. */
+  readonly service: string
+  readonly source: 'acme' | 'secret'
+  /** `ordered`: the first order is under way. `failing`: the last order failed, which only the leader knows. */
+  readonly state: 'valid' | 'ordered' | 'failing' | 'expiring' | 'expired'
+  /** Absent while there is no certificate. */
+  readonly notAfter?: Date
+  /** A sentence with the cause. Absent in the states `valid` and `ordered`. */
+  readonly problem?: string
+}
+
+export interface HttpVerbs {
+  /** A `forMs` of 0 ends the hold. */
+  'routes.hold': [{ readonly ref: string; readonly forMs: number }, Hold]
+  /** `addresses` are those of the URL's host, as the caller resolves it. */
+  'routes.why': [{ readonly url: string; readonly addresses: readonly string[] }, UrlWhy]
+}
+
+const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
+const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
+
+/** @internal */
+export const httpSchemas = {
+  'routes.hold': v.strictObject({
+    ref: short,
+    forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
+  }),
+  'routes.why': v.strictObject({ url: v.string(), addresses: v.pipe(v.array(short), v.maxLength(256)) }),
+} as const

@@ -1,0 +1,83 @@
+/** A service as callers see it, with the state of its rollout or job. */
+
+import type { RunState } from '../model/job-run.js'
+import type { ResolvedPort } from '../model/port.js'
+import type { RolloutPhase } from '../model/rollout.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { Meta } from './objects.js'
+
+export interface Service extends Meta {
+  readonly name: string
+  readonly spec: ServiceSpec
+  /** The ports of the spec with their defaults, and with the free ports that the cluster chose. */
+  readonly ports?: readonly ResolvedPort[]
+  readonly previous?: ServiceSpec
+  /** Absent until the service is updated. */
+  readonly rollout?: Rollout
+  /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */
+  readonly update?: { readonly state: string; readonly message: string }
+  readonly specVersion: number
+  /** The desired number of slots. `running` counts those with a running task. */
+  readonly desired: number
+  readonly running: number
+  readonly job?: JobStatus
+  /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
+  readonly gate?: { readonly state: 'waiting' | 'stuck' | 'failed'; readonly failedTask?: string }
+  /** Why the current version has no tasks, or why the job failed. */
+  readonly why?: string
+}
+
+/** The latest change of a service to another version. */
+export interface Rollout {
+  readonly specVersion: number
+  /** `pending`: the service has no replicas, so the rollout goes on when it is scaled up. */
+  readonly phase: RolloutPhase | 'pending'
+  /** Slots that have run the version for `monitorMs`. */
+  readonly done: number
+  /** Slots in which the version has failed. */
+  readonly failed: number
+  readonly total: number
+  readonly startedAt: Date
+  readonly endedAt?: Date
+  /** The rollout fails at this time unless it makes progress. */
+  readonly deadline?: Date
+  /** What the rollout waits for, why it is paused, or why it rolls back. */
+  readonly reason: string
+  /** The id of the task that paused the rollout or caused its rollback. */
+  readonly failedTask?: string
+  /** Set for a rollback: the abandoned and the restored spec version. */
+  readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
+  /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
+  readonly isDismissed?: boolean
+}
+
+/** The current or last run of a job. */
+export interface JobStatus {
+  /** `scheduled`: the first run is still to come. */
+  readonly state: 'scheduled' | 'running' | 'succeeded' | 'failed'
+  /** Tasks that have succeeded, of the service's `desired`. */
+  readonly completed: number
+  /** Set once the run has ended. See `JobExit`. */
+  readonly exitCode?: number
+  /** The last ten runs, newest first. Absent before the first run, and for a one-off job without a deadline. */
+  readonly runs?: readonly PastRun[]
+  readonly lastSuccessAt?: Date
+  /** The next time of the schedule. Absent while the schedule is suspended. */
+  readonly nextRunAt?: Date
+  /** The latest times of the schedule that got no run. */
+  readonly lastSkipped?: { readonly from: Date; readonly to: Date; readonly why: string }
+}
+
+export interface PastRun {
+  /** The `specVersion` of the run's tasks. */
+  readonly specVersion: number
+  /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
+  readonly state: RunState
+  readonly startedAt: Date
+  readonly endedAt?: Date
+  /** The time of the schedule that the run serves. Absent if a person or a deploy started the run. */
+  readonly scheduledFor?: Date
+  /** Why the run did not succeed. */
+  readonly why?: string
+  readonly exitCode?: number
+}

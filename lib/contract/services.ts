@@ -1,0 +1,59 @@
+/** Services: creating, changing and removing them. */
+import type { LogOptions } from '../drivers/driver.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { Call, WaitingCall } from './call.js'
+import type { LogLine } from './logs.js'
+import type { Endpoint } from './networks.js'
+import type { Filter, List, Version } from './objects.js'
+import type { ServiceRollouts } from './rollouts.js'
+import type { Hold } from './routes.js'
+import type { Service } from './service-state.js'
+import type { FollowOptions, Progress } from './watch.js'
+
+export interface ReplaceOptions extends WaitingCall {
+  /**
+   * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
+   * missing; open TCP connections stay where they are. The write must not replace tasks, and the service's last rollout must have
+   * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
+   */
+  readonly takeFrom?: readonly string[]
+}
+
+export interface Services extends ServiceRollouts {
+  create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /**
+   * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
+   * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
+   * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change
+   */
+  ensure(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  get(ref: string, o?: Call): Promise<Service>
+  list(filter?: Filter, o?: Call): Promise<List<Service>>
+  remove(ref: string, o?: WaitingCall): Promise<void>
+  /** Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently. */
+  update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
+  /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
+  replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
+  /** Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes. */
+  scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
+  /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
+  restart(ref: string, o?: WaitingCall): Promise<Service>
+  /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
+  hold(ref: string, o?: Call & { readonly forMs?: number }): Promise<Hold>
+  /** Ends a hold early. */
+  release(ref: string, o?: Call): Promise<Hold>
+  /**
+   * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
+   * `Cluster.follow` does the same for several services at once.
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
+   * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
+   */
+  converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
+  logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
+  /**
+   * The addresses of the service's running tasks, as known to the leader.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)
+   */
+  endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
+}

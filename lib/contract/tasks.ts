@@ -1,0 +1,71 @@
+/** Tasks: their states, the reasons for them, and commands that run inside them. */
+import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
+import type { DesiredState, TaskState } from '../model/task.js'
+import type { Call } from './call.js'
+import type { LogLine } from './logs.js'
+import type { List, Meta } from './objects.js'
+
+export interface Task extends Meta {
+  /** `web.1` */
+  readonly name: string
+  readonly service: string
+  readonly serviceName: string
+  /** A container's image with its digest, or with its id if no registry has the image. */
+  readonly image?: string
+  readonly slot: number
+  readonly generation: number
+  readonly specVersion: number
+  readonly node: string | undefined
+  readonly nodeName: string | undefined
+  readonly desired: DesiredState
+  readonly observed: TaskState
+  /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
+  readonly why: string
+  readonly exitCode: number | undefined
+  /** The task matches the service's current spec. It stays current after a change that needs no task replaced. */
+  readonly current: boolean
+  /** The task's slot has used up its restart attempts or may not restart. No further attempt follows. */
+  readonly exhausted: boolean
+  /** The task completed, and its restart policy requires no further run. */
+  readonly finished: boolean
+  /**
+   * The task's node is down, so `observed` is the last known state. The task continues if the node returns before a replacement
+   * runs.
+   */
+  readonly away: boolean
+  /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */
+  readonly suspended?: true
+}
+
+/** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */
+export interface Why {
+  readonly task: Task
+  readonly text: string
+  readonly placement?: {
+    readonly evaluated: number
+    readonly reasons: readonly { readonly nodes: number; readonly reason: string }[]
+  }
+  /** Earlier attempts in the slot, newest first. */
+  readonly history: readonly Task[]
+  readonly stale?: boolean
+}
+
+export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
+  /** Standard input, and new sizes of the terminal. Default: no input. */
+  readonly input?: AsyncIterable<Uint8Array | string | TerminalSize> | undefined
+}
+
+export interface Tasks {
+  /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
+  get(ref: string, o?: Call): Promise<Task>
+  list(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<List<Task>>
+  why(ref: string, o?: Call): Promise<Why>
+  /**
+   * Runs a command in a running task and resolves with its exit code. A service's name stands for its first running task.
+   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   */
+  exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
+  /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
+  stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
+  logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
+}

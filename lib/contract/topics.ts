@@ -1,0 +1,26 @@
+/** The public types of topics. See docs/topics.md. */
+import type { Call } from './call.js'
+
+export interface SubscribeOptions {
+  /** Ends the subscription. */
+  readonly signal?: AbortSignal
+  /** Called during iteration, at the place where messages may be missing: the leader changed, or the reader was too slow. */
+  readonly onGap?: () => void
+}
+
+/** Yields messages until it is disposed, its signal aborts, its loop is left, or the peer stops. Iterate only once. */
+export interface Subscription<Message = unknown> extends AsyncIterable<Message>, Disposable {
+  /** Resolves when later broadcasts of other peers will be received, or when the subscription has ended. Never rejects. */
+  readonly ready: Promise<void>
+}
+
+export interface Topics {
+  /**
+   * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
+   * @param message Plain data of at most 64 KiB: JSON values, dates and bytes.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
+   */
+  broadcast(topic: string, message: unknown, o?: Omit<Call, 'requestId'>): Promise<void>
+  /** Starts to collect the topic's messages at once. @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (too many topics) */
+  subscribe<Message = unknown>(topic: string, o?: SubscribeOptions): Subscription<Message>
+}

@@ -1,0 +1,46 @@
+/** Volumes, and the nodes that hold their data. */
+import type { ServiceSpec } from '../model/service.js'
+import type { Call } from './call.js'
+import type { List } from './objects.js'
+
+export interface Volume {
+  /** A volume's name, or `PATH@SERVICE.SLOT` for a directory that skein creates. */
+  readonly name: string
+  /** The id of the node to which the volume is bound. Undefined for network storage and for volumes of global services. */
+  readonly node: string | undefined
+  readonly nodeName: string | undefined
+  /** The names of the services that mount the volume. */
+  readonly services: readonly string[]
+  /** The volume in each engine that answered and has it. */
+  readonly copies: readonly VolumeCopy[]
+}
+
+export interface VolumeCopy {
+  readonly node: string
+  readonly nodeName: string
+  readonly driver: string
+  readonly mountpoint: string
+  readonly labels: Readonly<Record<string, string>>
+}
+
+export interface Volumes {
+  list(o?: Call): Promise<List<Volume>>
+  /** @throws ERR_SKEIN_NOT_FOUND */
+  get(name: string, o?: Call): Promise<Volume>
+  /**
+   * Binds a volume to the node whose copy is the right one. With `empty`, the node may lack it, and its tasks start without data.
+   * No data is copied or deleted.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the node lacks the volume, or a task runs with it elsewhere)
+   */
+  bind(name: string, node: string, o?: Call & { readonly empty?: boolean }): Promise<Volume>
+  /**
+   * Chooses one node for the volumes that these services mount together. Call it before creating the services one by one.
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (several engines have one of the volumes)
+   */
+  reserve(specs: readonly ServiceSpec[], o?: Call): Promise<void>
+  /**
+   * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is forgotten, even if a service mounts it.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not answer)
+   */
+  remove(name: string, o?: Call & { readonly force?: boolean }): Promise<void>
+}

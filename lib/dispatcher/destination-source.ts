@@ -1,0 +1,146 @@
+/** Derives the routes from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Endpoint } from '../contract/networks.js'
+import { isFailing } from '../model/health.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
+import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
+import { stackLabel } from '../model/stack-label.js'
+import { isTerminal, rank, type Task, taskId } from '../model/task.js'
+import type { Change } from '../store/changes.js'
+import { pemOf } from '../store/http-routes.js'
+import type { View } from '../store/view.js'
+import type { OpenSecret } from './assignments.js'
+
+/** A worker that is more changes behind than half of this number may receive the whole table again. */
+const journalMax = 8_192
+
+export class RouteSource {
+  readonly #services = new Map<string, ServiceRoute>()
+  readonly #tasks = new Map<string, TaskRoute>()
+  /** The ids of the latest changes, oldest first. The last one made `#version`. */
+  #journal: string[] = []
+  #version = 0
+  readonly #open: OpenSecret
+
+  constructor(open: OpenSecret = () => undefined) {
+    this.#open = open
+  }
+
+  begin(view: View): void {
+    for (const { id } of view.services()) this.#readService(view, id)
+  }
+
+  /** Returns whether a route changed. */
+  apply(view: View, changes: readonly Change[]): boolean {
+    const before = this.#version
+    for (const change of changes) {
+      if (change.kind === 'service') this.#readService(view, (change.type === 'set' ? change.object : change.was).id)
+      else if (this.#services.size + this.#tasks.size === 0) continue
+      else if (change.kind === 'task') this.#readTask(view, change.type === 'set' ? change.object : change.was)
+      else if (change.kind === 'node' && change.was !== undefined)
+        for (const task of view.tasksOfNode(change.was.id)) this.#readTask(view, task)
+    }
+    return this.#version > before
+  }
+
+  get isEmpty(): boolean {
+    return this.#services.size === 0
+  }
+
+  /** Takes the ports that a task's node has chosen. They are not in the tables. Returns whether a route changed. */
+  setPorts({ task, node, ports }: Pick<Endpoint, 'task' | 'node' | 'ports'>): boolean {
+    const [route, before] = [this.#tasks.get(task), this.#version]
+    if (route?.node === node && ports.length > 0) this.#set(this.#tasks, task, { ...route, ports })
+    return this.#version > before
+  }
+
+  /** Returns a function for one worker. Each call gives what has changed since the previous call, starting from no routes. */
+  reader(): () => RouteUpdate | undefined {
+    let sent: number | undefined
+    return () => {
+      const update = sent === undefined && this.#services.size === 0 ? undefined : this.#since(sent)
+      sent = this.#version
+      return update
+    }
+  }
+
+  #since(version = Number.NEGATIVE_INFINITY): RouteUpdate | undefined {
+    const behind = this.#version - version
+    if (behind === 0) return undefined
+    if (behind > this.#journal.length)
+      return { isComplete: true, services: [...this.#services.values()], tasks: [...this.#tasks.values()], removed: [] }
+    const ids = [...new Set(this.#journal.slice(-behind))]
+    return {
+      isComplete: false,
+      services: ids.flatMap((id) => this.#services.get(id) ?? []),
+      tasks: ids.flatMap((id) => this.#tasks.get(id) ?? []),
+      removed: ids.filter((id) => !this.#services.has(id) && !this.#tasks.has(id)),
+    }
+  }
+
+  #readService(view: View, id: string): void {
+    const wasRouted = this.#services.has(id)
+    const route = serviceRouteOf(view, id)
+    this.#set(this.#services, id, route && { ...route, ...httpOf(view, id, this.#open) })
+    if (wasRouted !== this.#services.has(id)) for (const task of view.tasksOfService(id)) this.#readTask(view, task)
+  }
+
+  #readTask(view: View, changed: Task): void {
+    const task = this.#services.has(changed.service) ? view.task(changed.handle) : undefined
+    const route = task && taskRouteOf(view, task)
+    const ports = route && this.#tasks.get(route.id)?.ports
+    this.#set(this.#tasks, taskId(changed), route && { ...route, ...(ports && { ports }) })
+  }
+
+  #set<Route>(routes: Map<string, Route>, id: string, route: Route | undefined): void {
+    if (isDeepStrictEqual(routes.get(id), route)) return
+    if (route === undefined) routes.delete(id)
+    else routes.set(id, route)
+    this.#version++
+    if (this.#journal.push(id) > journalMax) this.#journal = this.#journal.slice(journalMax / 2)
+  }
+}
+
+/** A container may listen on any port of its own address. Other tasks are reached only on the ports that they declare. */
+function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
+  const service = view.service(id)
+  const spec = service && view.spec(id, service.specVersion)
+  if (spec === undefined || (spec.ports === undefined && spec.task.image === undefined)) return undefined
+  const { name, task, ports = [], drainMs } = spec
+  return { id, name, ...otherNamesOf(spec), networks: task.networks, ports, ...(drainMs !== undefined && { drainMs }) }
+}
+
+function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<ServiceRoute, 'stack' | 'aliases'> {
+  const [stack, aliases] = [labels[stackLabel], task.container?.aliases]
+  return { ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }), ...(aliases && { aliases }) }
+}
+
+function httpOf(view: View, id: string, open: OpenSecret): Pick<ServiceRoute, 'routes' | 'certificates'> {
+  const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
+  if (routes === undefined) return {}
+  const hostsByPem = new Map<string, readonly string[]>()
+  for (const route of routes) {
+    const pem = pemOf(view, route, open)
+    if (pem !== undefined) hostsByPem.set(pem, [...(hostsByPem.get(pem) ?? []), route.host])
+  }
+  return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })) }
+}
+
+function taskRouteOf(view: View, task: Task): TaskRoute | undefined {
+  const node = task.node === undefined ? undefined : view.node(task.node)
+  if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
+  return {
+    id: taskId(task),
+    service: task.service,
+    node: node.id,
+    address: node.address,
+    state: stateOf(task),
+    ...(isFailing(task) && { isFailing: true }),
+  }
+}
+
+function stateOf(task: Task): TaskRoute['state'] {
+  if (rank(task.desired) > rank('running')) return 'draining'
+  return task.observed === 'running' ? 'ready' : 'starting'
+}

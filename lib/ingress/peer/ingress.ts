@@ -1,0 +1,336 @@
+/** The peer's side of the ingress: holds the routes and the local tasks, and keeps a proxy running while one is needed. */
+
+import type { TaskTraffic } from '../../agent/index.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Random } from '../../base/random.js'
+import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
+import type { AssignedTask } from '../../contract/peers/session.js'
+import { RouteTable } from '../../discovery/destinations.js'
+import type { Unit } from '../../drivers/driver.js'
+import type { HttpPorts } from '../../model/http-route.js'
+import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
+import type { RouteUpdate, ServiceRoute } from '../../model/service-route.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import type { Call } from '../channel.js'
+import { type Member, type Surroundings, surroundingsOf } from '../other-nodes.js'
+import type { LocalTask } from '../proxy/local-tasks.js'
+import type { NodeProxy, PeerCalls, ProxyIdentity } from '../proxy/node-proxy.js'
+import { type StartedProxy, startProxy } from '../start-proxy.js'
+import { type Ticket, Tickets } from '../tickets.js'
+import { type NamesWorld, NodeNames } from './node-names.js'
+import { portInUse, TaskPorts } from './task-ports.js'
+import { watchProxy } from './watchdog.js'
+
+export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
+  readonly identity: ProxyIdentity
+  /** The host:port that this peer advertises. */
+  address(): string
+  readonly options: {
+    readonly publishAddress: string | undefined
+    readonly httpPorts: HttpPorts
+    readonly trustedNetwork: boolean
+    readonly logger: Logger
+  }
+  readonly pool: LinkPool
+  readonly membership: { members(): readonly Member[]; observe(changed: () => void): () => void }
+  readonly clock: Clock
+  readonly random: Random
+}
+
+/** A task starts without the check of its published ports if the proxy has not answered within this time. */
+const checkMs = 10_000
+/** The pause before a crashed proxy is started again. It keeps a proxy that cannot start from using a whole core. */
+const restartMs = 500
+/** A proxy that takes longer to answer counts as not serving. Balancers commonly give a check 2 s or more. */
+const servingMs = 1_500
+/** Changes of membership within this time reach the proxy together. */
+const membersMs = 20
+
+export class Ingress implements TaskTraffic {
+  readonly routes = new RouteTable()
+  readonly names: NodeNames
+  readonly #world: IngressWorld
+  readonly #ports: TaskPorts
+  readonly #tickets: Tickets
+  readonly #tasks = new Map<string, LocalTask>()
+  /** Aborts when a stopping peer may not wait for connections any longer. */
+  readonly #overdue = new AbortController()
+  /** Includes proxies that are no longer needed and only finish their connections. */
+  readonly #started = new Set<StartedProxy>()
+  #proxy: StartedProxy | undefined
+  #metrics: Readonly<Record<string, number>> = {}
+  /** Cached until the membership changes. */
+  #silentNodes: ReadonlySet<string> | undefined
+  /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
+  #longestDrainMs = defaultDrainMs
+  #isStopping = false
+  #areMembersDue = false
+  #unobserve: (() => void) | undefined
+
+  constructor(world: IngressWorld) {
+    this.#world = world
+    this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
+    this.names = new NodeNames({
+      ...world,
+      routes: this.routes,
+      ports: this.#ports,
+      call: this.call,
+      atMost: (timeoutMs, answer, signal) => this.#atMost(timeoutMs, answer, signal),
+      silentNodes: () => (this.#silentNodes ??= this.#surroundings().silentNodes),
+    })
+    this.#tickets = new Tickets({
+      pool: world.pool,
+      clock: world.clock,
+      trustedNetwork: world.options.trustedNetwork,
+      admit: (node, ticket, socket) => void this.call('acceptTunnel', node, ticket, socket).catch(() => socket.destroy()),
+    })
+  }
+
+  /** At least the default drain time. */
+  get longestDrainMs(): number {
+    return this.#longestDrainMs
+  }
+
+  start(): void {
+    this.#unobserve = this.#world.membership.observe(() => void this.#sendMembersSoon())
+  }
+
+  /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
+  readonly call: Call<NodeProxy> = async (method, ...args) => {
+    this.#startProxy()
+    if (this.#proxy === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'the peer stops', { what: 'proxy' })
+    return await this.#proxy.call(method, ...args)
+  }
+
+  /** Updates the proxy if one runs. Errors are only logged, because a new proxy receives the whole state. */
+  readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
+    this.#proxy?.call(method, ...(args as never)).catch((error: unknown) => {
+      this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
+    })
+  }
+
+  setRoutes(update: RouteUpdate): void {
+    this.routes.apply(update)
+    this.#send('setRoutes', update)
+    if (update.services.length > 0) this.#followDrainTimes(update.services)
+    if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
+    else this.#retireIfUnused()
+  }
+
+  async reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]> {
+    const numbers = await this.#ports.choose(task)
+    const local = localTaskOf({ ...task, ownPorts: numbers }, {})
+    if (this.#proxy === undefined && local.ports.every(({ isProxied }) => !isProxied)) return numbers
+    const obstacle = await this.#atMost(checkMs, this.call('findObstacle', task.service), signal)
+    // A port that moves from host mode to ingress stays with the old task until that task has ended.
+    if (obstacle !== undefined && !this.#ports.isClaimed(obstacle.port)) throw portInUse(obstacle.why, obstacle.port)
+    return numbers
+  }
+
+  open(task: AssignedTask, unit: Unit): void {
+    this.names.hold(task)
+    if (!isReachable(task.spec)) return
+    this.#ports.claim(task)
+    const local = { ...localTaskOf(task, unit), drainMs: this.routes.service(task.service)?.drainMs }
+    this.#tasks.set(task.id, local)
+    this.#send('setTask', task.id, local)
+    if (this.#needsProxyFor(local)) this.#startProxy()
+  }
+
+  setHealth(id: string, health: 'healthy' | 'unhealthy'): void {
+    const was = this.#tasks.get(id)
+    if (was === undefined) return
+    const local = { ...was, isUnhealthy: health === 'unhealthy' }
+    this.#tasks.set(id, local)
+    this.#send('setTask', id, local)
+  }
+
+  drain(task: string, signal: AbortSignal): Promise<void> | undefined {
+    const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
+    if (!this.#tasks.delete(task) || this.#proxy === undefined) return undefined
+    return this.#atMost(drainMs, this.#proxy.call('drain', task), signal)
+  }
+
+  close(task: string): void {
+    this.#ports.release(task)
+    this.names.release(task)
+    if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
+    this.#retireIfUnused()
+  }
+
+  /** Lets another node open a tunnel to this node. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
+  issueTicket(node: string, request: unknown): Ticket {
+    return this.#tickets.issue(node, request)
+  }
+
+  /** Handles `agent.proxy`, which only managers may call. */
+  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    if (this.routes.services().length === 0) return { problem: 'no service has a route or a port' }
+    return await this.call('answerLeader', request)
+  }
+
+  /** Ends the tunnels of nodes that were removed from the cluster. */
+  remove(nodes: readonly string[]): void {
+    for (const node of nodes) this.#tickets.revoke(node)
+    this.#send('dismiss', nodes)
+  }
+
+  /** As the proxy last reported them, at most a second ago. */
+  metrics(): Readonly<Record<string, number>> {
+    return this.#metrics
+  }
+
+  /** Empty while this node passes clients to the services that it knows. */
+  async whyNotServing(): Promise<readonly string[]> {
+    if (!this.routes.services().some((service) => this.#needsProxy(service)) && this.#proxy === undefined) return []
+    if (this.#proxy === undefined) return ['the proxy is being started again']
+    return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
+  }
+
+  /** Closes the published ports. From now on, all waits for open connections together take at most `timeoutMs`. */
+  announceStop(timeoutMs: number): void {
+    this.#isStopping = true
+    if (this.#started.size === 0) return
+    this.#send('stopListening')
+    void pause(this.#world.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
+      this.#overdue.abort(),
+    )
+  }
+
+  /** Lets the connections that pass through this node finish, then ends the proxy. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    this.#unobserve?.()
+    this.names.clients.pool.stop()
+    await this.#retire()
+    await Promise.all([...this.#started].map(({ ended }) => ended))
+    this.#overdue.abort()
+  }
+
+  #followDrainTimes(services: readonly ServiceRoute[]): void {
+    for (const { drainMs = 0 } of services) this.#longestDrainMs = Math.max(this.#longestDrainMs, drainMs)
+    for (const [id, was] of this.#tasks) {
+      const { drainMs } = this.routes.service(was.service) ?? was
+      if (drainMs === was.drainMs) continue
+      this.#tasks.set(id, { ...was, drainMs })
+      this.#send('setTask', id, { ...was, drainMs })
+    }
+  }
+
+  #needsProxy({ ports, routes }: ServiceRoute): boolean {
+    return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
+  }
+
+  #needsProxyFor({ ports }: LocalTask): boolean {
+    return this.#world.address() === '' || ports.some(({ isProxied }) => isProxied)
+  }
+
+  #startProxy(): void {
+    if (this.#proxy !== undefined || this.#isStopping) return
+    const proxy: StartedProxy = startProxy(
+      this.#world.identity,
+      this.#peerCalls(() => proxy === this.#proxy),
+    )
+    this.#metrics = {}
+    this.#proxy = proxy
+    this.#started.add(proxy)
+    let frozen: string | undefined
+    void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
+    watchProxy(proxy, this.#world.clock, () => {
+      frozen = 'it no longer answered, so the peer killed it'
+      proxy.kill()
+    })
+    this.#send('setHttpPorts', this.#world.options.httpPorts)
+    this.#sendMembers()
+    for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
+    this.#send('setRoutes', this.routes.snapshot())
+    this.names.resend()
+  }
+
+  #peerCalls(isCurrent: () => boolean): PeerCalls {
+    return {
+      fetchTicket: (node, address) => this.#tickets.fetch(node, address),
+      warn: (fields, message) => this.#world.options.logger.warn(fields, message),
+      taskLeft: (task) => this.names.clients.pool.leave(task),
+      report: (metrics) => {
+        if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
+      },
+    }
+  }
+
+  async #proxyEnded(proxy: StartedProxy, why: string): Promise<void> {
+    this.#started.delete(proxy)
+    if (this.#started.size === 0) this.#metrics = {}
+    if (proxy !== this.#proxy) return
+    this.#proxy = undefined
+    this.#world.options.logger.warn({ why }, 'the proxy ended unexpectedly and is started again')
+    await pause(this.#world.clock, restartMs, this.#overdue.signal)
+    this.#startProxy()
+  }
+
+  #retireIfUnused(): void {
+    if (this.names.needsProxy) return
+    if (this.#proxy !== undefined && this.#tasks.size === 0 && this.routes.services().length === 0) void this.#retire()
+  }
+
+  async #retire(): Promise<void> {
+    const proxy = this.#proxy
+    if (proxy === undefined) return
+    this.#proxy = undefined
+    await this.#atMost(this.#longestDrainMs, proxy.call('finish'))
+    proxy.kill()
+  }
+
+  async #sendMembersSoon(): Promise<void> {
+    this.#silentNodes = undefined
+    if (this.#proxy === undefined || this.#areMembersDue) return
+    this.#areMembersDue = true
+    await pause(this.#world.clock, membersMs, this.#overdue.signal)
+    this.#areMembersDue = false
+    this.#sendMembers()
+  }
+
+  #sendMembers(): void {
+    this.#send('setSurroundings', this.#surroundings())
+  }
+
+  #surroundings(): Surroundings {
+    const { identity, address, membership, options } = this.#world
+    const self = { id: identity.node, address: address() }
+    return surroundingsOf(self, membership.members(), options.publishAddress)
+  }
+
+  /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
+  async #atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+    const over = new AbortController()
+    const aborted = AbortSignal.any([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
+    try {
+      return await Promise.race([
+        answer.catch(() => undefined),
+        pause(this.#world.clock, timeoutMs, aborted).then(() => undefined),
+      ])
+    } finally {
+      over.abort()
+    }
+  }
+}
+
+function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<Unit, 'host' | 'forwardedPorts'>): LocalTask {
+  const isIsolated = hasOwnAddress(spec)
+  const ports = (spec.ports ?? []).map((port, index) => {
+    const own = ownPorts[index] ?? port.target ?? 0
+    const forwarded = unit.forwardedPorts?.[`${own}/${port.protocol}`]
+    const at = { host: forwarded === undefined ? (unit.host ?? '127.0.0.1') : '127.0.0.1', port: forwarded ?? own }
+    return { ...port, at, isProxied: !isIsolated && port.published !== undefined && port.published !== own }
+  })
+  // A container without an address must not be looked for on the node's own ports.
+  const hasAddress = !isIsolated || unit.host !== undefined || unit.forwardedPorts !== undefined
+  return {
+    service,
+    ports: hasAddress ? ports : [],
+    ownHost: isIsolated && unit.forwardedPorts === undefined ? unit.host : undefined,
+  }
+}

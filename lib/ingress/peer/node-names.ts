@@ -1,0 +1,86 @@
+/** The peer's side of service names. Holds what a new proxy must receive: the containers and the local addresses. */
+import type { TaskNames } from '../../agent/index.js'
+import { messageOf } from '../../base/errors.js'
+import type { AssignedTask } from '../../contract/peers/session.js'
+import type { NamedContainer } from '../../drivers/container-names.js'
+import type { ServiceVariable } from '../../model/service-route.js'
+import { type ClientsWorld, ServiceClients } from '../app/service-clients.js'
+import type { Call } from '../channel.js'
+import type { NodeProxy } from '../proxy/node-proxy.js'
+import { type AddressesWorld, LocalAddresses } from './local-addresses.js'
+
+export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress'> {
+  /** Calls the proxy, and starts it if none runs. */
+  readonly call: Call<NodeProxy>
+  /** Resolves with undefined if the call fails or takes too long. */
+  atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined>
+}
+
+/** Covers the start of a proxy and a wait for the lock of iptables. */
+const answerMs = 40_000
+
+export class NodeNames implements TaskNames {
+  readonly clients: ServiceClients
+  readonly #world: NamesWorld
+  readonly #addresses: LocalAddresses
+  readonly #containers = new Map<string, NamedContainer>()
+  #hasRunContainers = false
+
+  constructor(world: NamesWorld) {
+    this.#world = world
+    this.#addresses = new LocalAddresses(world)
+    this.clients = new ServiceClients({
+      ...world,
+      openGateway: () => world.call('openGateway'),
+      openAddress: async (address) => {
+        const port = await this.#addresses.take('app', address)
+        await world.call('setAddresses', this.#addresses.all())
+        return port
+      },
+    })
+  }
+
+  /** A node that has run containers keeps its proxy. Otherwise each job and each new service would wait for a process to start. */
+  get needsProxy(): boolean {
+    return this.#hasRunContainers || this.#addresses.all().length > 0
+  }
+
+  async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
+    if (container !== undefined) this.#containers.set(task, container)
+    else if (!this.#containers.delete(task)) return
+    const { call, atMost } = this.#world
+    this.#hasRunContainers = true
+    const failure = await atMost(
+      answerMs,
+      call('setContainer', task, container).then(() => null, messageOf),
+    )
+    if (failure !== null) throw new Error(failure ?? 'the proxy of this node did not answer')
+  }
+
+  async variablesOf(task: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[] | undefined> {
+    const variables = await this.#addresses.variablesOf(task, signal)
+    if (variables.length === 0) return undefined
+    await this.#sendAddresses(signal)
+    return variables
+  }
+
+  /** Opens the addresses of a task that has outlived the previous peer. */
+  hold({ id, serviceVariables = [] }: AssignedTask): void {
+    if (this.#addresses.hold(id, serviceVariables)) void this.#sendAddresses()
+  }
+
+  release(task: string): void {
+    if (this.#addresses.release(task)) void this.#sendAddresses()
+  }
+
+  /** Gives a new proxy the whole state. */
+  resend(): void {
+    // The proxy tries again by itself, and warns.
+    for (const [task, container] of this.#containers) this.setContainer(task, container).catch(() => undefined)
+    if (this.#addresses.all().length > 0) void this.#sendAddresses()
+  }
+
+  async #sendAddresses(signal?: AbortSignal): Promise<void> {
+    await this.#world.atMost(answerMs, this.#world.call('setAddresses', this.#addresses.all()), signal)
+  }
+}

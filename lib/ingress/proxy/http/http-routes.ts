@@ -1,0 +1,156 @@
+/** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { isIP } from 'node:net'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { portRefOf } from '../../../discovery/index.js'
+import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../model/http-route.js'
+import { collide, type PortClaim, type ResolvedPort } from '../../../model/port.js'
+import type { ServiceRoute } from '../../../model/service-route.js'
+import type { ProxyContext, ProxyPart } from '../context.js'
+import type { Destination } from '../dialer.js'
+import type { Wanted } from '../listeners.js'
+import { Exchange, type ExchangeWorld } from './exchange.js'
+import { Front, reply } from './front.js'
+import { IdlePool } from './idle-pool.js'
+import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+
+type Scheme = keyof HttpPorts
+
+interface Entry extends ResolvedRoute {
+  readonly to: Destination
+  readonly pem: string | undefined
+  /** Made at the first handshake. */
+  context?: SecureContext
+}
+
+const challengePath = '/.well-known/acme-challenge/'
+
+export class HttpRoutes implements ProxyPart {
+  ports: HttpPorts = { http: 0, https: 0 }
+  readonly #context: ProxyContext
+  readonly #exchanges: ExchangeWorld
+  /** The latest ACME challenge of each host (RFC 8555 §8.3). */
+  readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
+  #services: readonly ServiceRoute[] = []
+  #index = new RouteIndex<Entry>([])
+  /** The hosts with a certificate that are IP addresses. */
+  #addresses: readonly string[] = []
+  #schemes: readonly Scheme[] = []
+  #front: Front | undefined
+
+  constructor(context: ProxyContext) {
+    this.#context = context
+    this.#exchanges = { ...context, pool: new IdlePool(context) }
+  }
+
+  refresh(): void {
+    const services = this.#context.routes.services().filter(({ routes }) => routes !== undefined)
+    if (services.length !== this.#services.length || services.some((each, at) => each !== this.#services[at]))
+      this.#read(services)
+    const served = this.#schemes.filter((scheme) => this.whyClosed(scheme) === undefined)
+    this.#context.listeners.want(
+      'http',
+      served.map((scheme) => this.#wanted(scheme)),
+    )
+  }
+
+  finish(): void {
+    this.#front?.finish()
+  }
+
+  setChallenge(host: string, token: string, answer: string): void {
+    this.#challenges.set(host, { path: challengePath + token, answer })
+  }
+
+  claimOf(scheme: Scheme): PortClaim {
+    return { port: this.ports[scheme], protocol: 'tcp', address: this.#context.publishAddress() }
+  }
+
+  /** Why this node does not try to listen. A service that takes the port wins, so a stack can bring its own proxy. */
+  whyClosed(scheme: Scheme): string | undefined {
+    const claim = this.claimOf(scheme)
+    if (claim.port === 0) return `its --${scheme}-port is 0`
+    if (!this.#schemes.includes(scheme))
+      return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
+    const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
+    const holder = this.#context.routes.services().find(({ ports }) => ports.some(takes))
+    return holder && `port ${claim.port} is published by service ${holder.name}`
+  }
+
+  /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */
+  whyUnserved(): string | undefined {
+    const reasons = this.#schemes.map((scheme) => this.whyClosed(scheme))
+    return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
+  }
+
+  #read(services: readonly ServiceRoute[]): void {
+    const entries = services.flatMap(entriesOf)
+    this.#services = services
+    this.#index = new RouteIndex(entries)
+    this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)
+    this.#front?.forgetCertificates()
+    this.#schemes = entries.length === 0 ? [] : entries.some(({ tls }) => tls) ? ['http', 'https'] : ['http']
+  }
+
+  #wanted(scheme: Scheme): Wanted {
+    this.#front ??= new Front({
+      counters: this.#context.counters,
+      certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
+      // Behind address translation, the local address is not the address that the client used.
+      certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
+      serve: (request, response, origin) => this.#serve(request, response, origin),
+    })
+    return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => this.#front?.accept(client, scheme) }
+  }
+
+  #certifiedEntry(host: string): Entry | undefined {
+    const entry = this.#index.ofHost(host).find(({ pem }) => pem !== undefined)
+    try {
+      if (entry !== undefined) entry.context ??= createSecureContext({ cert: entry.pem, key: entry.pem })
+    } catch {
+      this.#context.counters.add('unusable_certificates') // this node's OpenSSL may be stricter than the leader's
+    }
+    return entry?.context && entry
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse, origin: Origin): void {
+    const { counters } = this.#context
+    const target = readTarget(request)
+    const entry = target && this.#index.find(target.host, target.path)
+    const challenge = target && this.#challenges.get(target.host)
+    counters.add('requests')
+    if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
+      counters.add('malformed_requests')
+      reply(response, 400, 'the host or path of the request is malformed\n', { Connection: 'close' })
+    } else if (challenge?.path === target.path) {
+      reply(response, 200, challenge.answer)
+    } else if (entry === undefined) {
+      counters.add('unrouted_requests')
+      reply(response, 404, 'no route takes this host and path\n')
+    } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
+      reply(response, 308, '', { Location: this.#secureUrl(target) })
+    } else {
+      const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
+      new Exchange(this.#exchanges, request, response, {
+        to: { ...entry.to, source: origin.address },
+        path: withoutPrefix(target.path, prefix) + target.query,
+        headers: requestHeaders(request, target, origin).concat(prefix === '' ? [] : ['X-Forwarded-Prefix', prefix]),
+        bodyBytesMax: entry.bodyBytesMax ?? Number.POSITIVE_INFINITY,
+      }).start()
+    }
+  }
+
+  /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */
+  #secureUrl({ authority, host, path, query }: Target): string {
+    const isUsual = this.ports.https === 443 || (this.ports.http !== 80 && !/:\d+$/.test(authority))
+    return `https://${host}${isUsual ? '' : `:${this.ports.https}`}${path}${query}`
+  }
+}
+
+function entriesOf({ id: service, ports, routes = [], certificates = [] }: ServiceRoute): readonly Entry[] {
+  return routes.map((route) => {
+    const port = ports[route.portIndex] as ResolvedPort
+    const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem
+    return { ...route, pem, to: { service, port: portRefOf(port, ports), balance: port.balance } }
+  })
+}

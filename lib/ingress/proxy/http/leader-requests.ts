@@ -1,0 +1,62 @@
+/** A proxy's answers to the leader: holds, ACME challenges, and the checks of `skein why`. */
+import { once } from 'node:events'
+import { networkInterfaces } from 'node:os'
+import { messageOf } from '../../../base/errors.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../contract/peers/proxy.js'
+import { findPort } from '../../../discovery/index.js'
+import type { ProxyContext } from '../context.js'
+import { describeDeafPort, listenersOfContainer } from './container-listeners.js'
+import type { HttpRoutes } from './http-routes.js'
+
+type RequestOf<Type> = Extract<ProxyRequest, { type: Type }>
+
+const probeMs = 1_500
+
+export async function answerLeader(context: ProxyContext, http: HttpRoutes, request: ProxyRequest): Promise<ProxyAnswer> {
+  switch (request.type) {
+    case 'hold':
+      context.dialer.holds.set(request.service, request.forMs)
+      return {}
+    case 'challenge':
+      http.setChallenge(request.host, request.token, request.answer)
+      return await checkListener(context, http, { type: 'listener', scheme: 'http', port: http.ports.http })
+    case 'listener':
+      return await checkListener(context, http, request)
+    case 'probe':
+      return await probe(context, request)
+  }
+}
+
+async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyAnswer> {
+  const { port, scheme, service } = request
+  const published = context.routes
+    .service(service ?? '')
+    ?.ports.find((each) => each.published === port && each.protocol === 'tcp')
+  const address = published?.address ?? context.publishAddress()
+  const own = Object.values(networkInterfaces()).flatMap((each = []) => each.map((info) => info.address))
+  const addresses = address === undefined || address === '0.0.0.0' || address === '::' ? own : [address]
+  if (published?.mode === 'host') {
+    const hasTask = [...context.local.all.values()].some((task) => task.service === service)
+    return hasTask ? { addresses } : { addresses, problem: 'the port is in host mode, and no task of the service runs here' }
+  }
+  const status = await context.listeners.status(published ? 'published' : 'http', { port, protocol: 'tcp', address })
+  if (status.state === 'failed') return { addresses, problem: status.why }
+  if (status.state !== 'closed' && (published || http.ports[scheme] === port)) return { addresses }
+  if (published) return { addresses, problem: 'the peer is stopping' }
+  return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
+}
+
+async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyAnswer> {
+  const { ports = [], ownHost } = local.all.get(task) ?? {}
+  const number = findPort(ports, port)?.at.port ?? port.target ?? 0
+  try {
+    const stream = local.connect(task, port, 'tcp')
+    await once(stream, 'connect', { signal: AbortSignal.timeout(probeMs) }).finally(() => stream.destroy())
+    return {}
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ABORT_ERR') return { problem: `port ${number} accepts no connection within ${probeMs} ms` }
+    if (code !== 'ECONNREFUSED') return { problem: messageOf(error) }
+    return { problem: describeDeafPort(port, number, ownHost === undefined ? [] : await listenersOfContainer(task, ownHost)) }
+  }
+}

@@ -1,0 +1,76 @@
+/** Decides what a host name means to a container. Pure. */
+import type { RouteTable } from '../../../discovery/index.js'
+import type { ServiceRoute } from '../../../model/service-route.js'
+import { parseTaskId } from '../../../model/task.js'
+import type { Found } from './dns-messages.js'
+
+/** One network as this node sees it. */
+export interface NetworkView {
+  readonly names: ReadonlyMap<string, readonly ServiceRoute[]>
+  /** Undefined if none is free, or if the task's node seems dead. @param owner A service's name or a task's id. */
+  virtualAddressOf(owner: string): string | undefined
+  /** The own address of a container of this node. */
+  containerAddressOf(task: string): string | undefined
+}
+
+export interface Asker {
+  /** Absent for a container that skein did not start. */
+  readonly task?: { readonly id: string; readonly service: string }
+  readonly networks: readonly NetworkView[]
+}
+
+/** A service keeps its address, so its time only bounds how long a moved alias lingers. Tasks come and go. */
+const ttlSeconds = { service: 5, task: 1 }
+const tasksPrefix = 'tasks.'
+
+/** Undefined if no service on the asker's networks has the name. */
+export function resolveName(name: string, asker: Asker, routes: RouteTable): Found | undefined {
+  const meant = servicesNamed(name, asker, routes)
+  if (meant !== undefined) {
+    const { network, services } = meant
+    const addresses = services.flatMap(
+      (service) =>
+        ownAddress(service, asker, network, routes) ??
+        network.virtualAddressOf(service.name) ??
+        taskAddresses(service, network, routes),
+    )
+    return { addresses, ttlSeconds: ttlSeconds.service }
+  }
+  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, routes) : undefined
+  if (listed === undefined) return undefined
+  return {
+    addresses: listed.services.flatMap((service) => taskAddresses(service, listed.network, routes)),
+    ttlSeconds: ttlSeconds.task,
+  }
+}
+
+/** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
+function servicesNamed(name: string, { task, networks }: Asker, routes: RouteTable) {
+  const stack = task && routes.service(task.service)?.stack
+  let first: { readonly network: NetworkView; readonly services: readonly ServiceRoute[] } | undefined
+  for (const network of networks) {
+    const services = network.names.get(name)
+    if (services === undefined) continue
+    const own = services.filter((service) => service.stack === stack)
+    if (own.length > 0) return { network, services: preferServing(own, routes) }
+    first ??= { network, services: preferServing(services, routes) }
+  }
+  return first
+}
+
+function preferServing(services: readonly ServiceRoute[], routes: RouteTable): readonly ServiceRoute[] {
+  const serving = services.filter(({ id }) => routes.ready(id).length > 0)
+  return serving.length > 0 ? serving : services
+}
+
+/** A server may bind to its own name, or probe itself by it. That works while its task starts, and always for a single replica. */
+function ownAddress(service: ServiceRoute, { task }: Asker, network: NetworkView, routes: RouteTable): string | undefined {
+  if (task?.service !== service.id) return undefined
+  const slot = parseTaskId(task.id)?.slot
+  const isAlone = routes.tasksOf(service.id).every(({ id }) => parseTaskId(id)?.slot === slot)
+  return isAlone || routes.task(task.id)?.state === 'starting' ? network.containerAddressOf(task.id) : undefined
+}
+
+function taskAddresses(service: ServiceRoute, network: NetworkView, routes: RouteTable): readonly string[] {
+  return routes.ready(service.id).flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
+}

@@ -1,0 +1,130 @@
+/** Names for containers: keeps a virtual network on each bridge that a container of this node uses. */
+import { messageOf } from '../../../base/errors.js'
+import { limited } from '../../../base/limited.js'
+import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
+import type { ProxyContext, ProxyPart } from '../context.js'
+import { resolveName } from './answer-name.js'
+import { Containers } from './containers.js'
+import { DnsServer, type Resolution, type Zone } from './dns-server.js'
+import { savedRules, sweep, uninstall } from './firewall.js'
+import { isInstalled } from './rules.js'
+import { VirtualNetwork } from './virtual-network.js'
+
+/** Changes within this time share one run of iptables. */
+const syncMs = 50
+/** A reload of the machine's firewall removes the rules. They are back within this time; each check runs a program. */
+const repairMs = 5_000
+
+export class VirtualNetworks implements ProxyPart {
+  readonly #context: ProxyContext
+  readonly #containers = new Containers()
+  /** By device. */
+  readonly #networks = new Map<string, VirtualNetwork>()
+  readonly #inTurn = limited(1)
+  readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
+  #due: NodeJS.Timeout | undefined
+  #isFinished = false
+
+  constructor(context: ProxyContext) {
+    this.#context = context
+    context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
+    context.routes.observe(({ services, removed }) => {
+      if (services.length + removed.length === 0) return
+      for (const network of this.#networks.values()) network.readServices(context.routes.services())
+    })
+  }
+
+  /** @throws {Error} with the reason why the container's bridges cannot be served */
+  async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
+    this.#containers.set(task, container)
+    await this.#inTurn(async () => {
+      if (container === undefined) await this.#closeUnused()
+      else await this.#sync(container.bridges)
+    })
+  }
+
+  refresh(): void {
+    if (this.#networks.size === 0) return
+    const sync = (): Promise<void> => {
+      this.#due = undefined
+      return this.#sync(this.#bridges().values())
+    }
+    this.#due ??= setTimeout(() => this.#inBackground(sync), syncMs).unref()
+  }
+
+  finish(): void {
+    this.#isFinished = true
+    clearInterval(this.#repairs)
+    for (const { redirects } of this.#networks.values()) redirects.close()
+  }
+
+  /** While the rules are missing, `api:80` arrives at the published port 80, which may belong to another service. */
+  #isVirtual(localAddress = ''): boolean {
+    const address = localAddress.replace(/^::ffff:/, '')
+    return [...this.#networks.values()].some((network) => network.hasAddress(address))
+  }
+
+  #bridges(): ReadonlyMap<string, NetworkBridge> {
+    return new Map([...this.#containers.all.values()].flatMap(({ bridges }) => bridges.map((bridge) => [bridge.device, bridge])))
+  }
+
+  /** A bridge that fails does not hold up the others. */
+  async #sync(bridges: Iterable<NetworkBridge>): Promise<void> {
+    const failures: unknown[] = []
+    for (const bridge of bridges) {
+      try {
+        const network = this.#networks.get(bridge.device) ?? (await this.#open(bridge))
+        if (!this.#isFinished) await network.sync()
+      } catch (error) {
+        failures.push(error)
+      }
+    }
+    if (failures.length > 0) throw failures[0]
+  }
+
+  async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
+    const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
+    await sweep(saved)
+    const zone: Zone = {
+      waitFor: (client) => containers.waitFor(client),
+      resolve: (name, client) => this.#resolve(name, client, bridge),
+    }
+    const dns = new DnsServer(zone, context.counters)
+    const network = new VirtualNetwork(bridge, saved, { context, containers, dns, changed: () => this.refresh() })
+    network.readServices(context.routes.services())
+    this.#networks.set(bridge.device, network)
+    return network
+  }
+
+  /** A client that skein did not start sees only the network on which it asks, and nothing on a shared bridge. */
+  #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
+    if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
+    const task = this.#containers.at(client)
+    const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
+    const found = resolveName(name, task ? { task, networks } : { networks }, this.#context.routes)
+    return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
+  }
+
+  async #closeUnused(): Promise<void> {
+    const used = this.#bridges()
+    for (const [device, { bridge, redirects }] of this.#networks) {
+      if (used.has(device)) continue
+      this.#networks.delete(device)
+      redirects.close()
+      await uninstall(bridge)
+    }
+  }
+
+  async #repair(): Promise<void> {
+    if (this.#containers.all.size === 0) return
+    const saved = await savedRules()
+    for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
+    await this.#sync(this.#bridges().values())
+  }
+
+  #inBackground(work: () => Promise<void>): void {
+    this.#inTurn(work).catch((error: unknown) =>
+      this.#context.warn(`could not update the virtual addresses: ${messageOf(error)}`),
+    )
+  }
+}

@@ -1,0 +1,107 @@
+import type { Socket } from 'node:net'
+import type { Ticket } from '../../tickets.js'
+import { acceptTunnel, dialTunnel } from './handshake.js'
+import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
+
+export interface TunnelsWorld {
+  fetchTicket(node: string, address: string): Promise<Ticket>
+  userFor(node: string): TunnelUser
+  /** Whether the failure detector has doubts about the node. */
+  isSilent(node: string): boolean
+  /** A tunnel is closed because the other node does not answer. */
+  lost(): void
+}
+
+/**
+ * Seconds without an answer until a tunnel closes, and with it every connection in it. The short limit applies when the failure
+ * detector agrees. It bounds how long a dead node delays a drain.
+ */
+const unansweredMax = { silent: 2, alive: 10 }
+/** After a failed dial, further attempts fail at once for this long. */
+const redialMs = 250
+
+/** The tunnels of one node. They are dialled on first use, and stay until the other node is gone. */
+export class Tunnels {
+  readonly #world: TunnelsWorld
+  /** Two nodes that dial each other at the same moment have two tunnels. The newest is last. */
+  readonly #open = new Map<string, readonly Tunnel[]>()
+  readonly #dials = new Map<string, Promise<Tunnel>>()
+  #kept: ReadonlyMap<string, string> = new Map()
+  #isStopped = false
+
+  constructor(world: TunnelsWorld) {
+    this.#world = world
+  }
+
+  get size(): number {
+    return this.#open.size
+  }
+
+  async to(node: string, address: string): Promise<Tunnel> {
+    return this.#open.get(node)?.at(-1) ?? (await (this.#dials.get(node) ?? this.#dial(node, address)))
+  }
+
+  async accept(node: string, ticket: Ticket, socket: Socket): Promise<void> {
+    this.#add(node, await acceptTunnel(socket, ticket), 'listener')
+  }
+
+  announce(task: string, notice: Notice): void {
+    for (const tunnel of [...this.#open.values()].flat()) tunnel.announce(task, notice)
+  }
+
+  /** Call once a second. */
+  tick(): void {
+    for (const [node, tunnels] of this.#open) {
+      for (const tunnel of tunnels) {
+        tunnel.tick()
+        if (tunnel.unansweredTicks <= unansweredMax[this.#world.isSilent(node) ? 'silent' : 'alive']) continue
+        this.#world.lost()
+        tunnel.close()
+      }
+    }
+    this.keep(this.#kept)
+  }
+
+  /** Resolves when the other nodes have received everything sent so far, or their tunnels have closed. */
+  async end(): Promise<void> {
+    await Promise.all([...this.#open.values()].flat().map((tunnel) => tunnel.end()))
+  }
+
+  /** Keeps tunnels to these addresses, by node. A node that cannot be dialled offers its tasks this way. */
+  keep(addresses: ReadonlyMap<string, string>): void {
+    this.#kept = addresses
+    for (const [node, address] of addresses) this.to(node, address).catch(() => undefined) // the next tick tries again
+  }
+
+  close(node: string): void {
+    for (const tunnel of this.#open.get(node) ?? []) tunnel.close()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const node of this.#open.keys()) this.close(node)
+  }
+
+  #dial(node: string, address: string): Promise<Tunnel> {
+    if (address === '') throw new Error(`node ${node} only dials out, and has not connected to this node`)
+    const dial = this.#world
+      .fetchTicket(node, address)
+      .then(async (ticket) => this.#add(node, await dialTunnel(address, ticket), 'dialler'))
+    this.#dials.set(node, dial)
+    const forget = (): boolean => this.#dials.delete(node)
+    dial.then(forget, () => setTimeout(forget, redialMs).unref())
+    return dial
+  }
+
+  #add(node: string, socket: Socket, side: 'dialler' | 'listener'): Tunnel {
+    const tunnel = new Tunnel(socket, side, this.#world.userFor(node))
+    this.#open.set(node, [...(this.#open.get(node) ?? []), tunnel])
+    socket.once('close', () => {
+      const rest = this.#open.get(node)?.filter((each) => each !== tunnel) ?? []
+      if (rest.length === 0) this.#open.delete(node)
+      else this.#open.set(node, rest)
+    })
+    if (this.#isStopped) tunnel.close()
+    return tunnel
+  }
+}

@@ -1,0 +1,53 @@
+import { backlogMax, batchBytes, batchMessagesMax } from './topic.js'
+
+interface Sized {
+  readonly data: Uint8Array
+}
+
+/** A queue of messages within `backlogMax`. Messages are numbered from 1. Pure. */
+export class Backlog<Item extends Sized> {
+  readonly #items = new Map<number, Item>()
+  #newest = 0
+  #bytes = 0
+
+  get newest(): number {
+    return this.#newest
+  }
+
+  /** Messages up to this number have left the queue. */
+  get gone(): number {
+    return this.#newest - this.#items.size
+  }
+
+  hasRoomFor({ data }: Sized): boolean {
+    return this.#items.size < backlogMax.messages && this.#bytes + data.length <= backlogMax.bytes
+  }
+
+  /** Drops the oldest messages if there is no room. */
+  push(item: Item): void {
+    while (this.#items.size > 0 && !this.hasRoomFor(item)) this.shift()
+    this.#items.set(++this.#newest, item)
+    this.#bytes += item.data.length
+  }
+
+  shift(): Item | undefined {
+    const item = this.#items.get(this.gone + 1)
+    this.#items.delete(this.gone + 1)
+    this.#bytes -= item?.data.length ?? 0
+    return item
+  }
+
+  /** The wanted messages after number `after` that fit in one call, and the number of the last message examined. */
+  batch(after: number, isWanted: (item: Item) => boolean): { readonly items: readonly Item[]; readonly last: number } {
+    const items: Item[] = []
+    let last = Math.max(after, this.gone)
+    let bytes = 0
+    while (last < this.#newest && items.length < batchMessagesMax && bytes < batchBytes) {
+      const item = this.#items.get(++last) as Item
+      if (!isWanted(item)) continue
+      items.push(item)
+      bytes += item.data.length
+    }
+    return { items, last }
+  }
+}

@@ -1,0 +1,67 @@
+/** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
+import type { OwnHealth } from '../../contract/peers/worker-rows.js'
+import type { Summary } from '../../raft/index.js'
+
+export interface HealthMeterWorld {
+  /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
+  diskFreeBytes(): Promise<number | undefined>
+  /** Sync durations of the Raft log since it was opened; undefined on a worker. */
+  syncSeconds(): Summary | undefined
+  /** Whether datagrams get through; undefined if they are disabled. */
+  datagrams(): boolean | undefined
+  certificate(): { readonly notAfterMs: number } | undefined
+}
+
+/** Weight of the writes since the last sample. */
+const newest = 0.3
+/** A disk query wakes two threads, and its result is usually published only once a minute. */
+const diskEverySamples = 5
+
+export class HealthMeter {
+  readonly #world: HealthMeterWorld
+  #diskFreeBytes: number | undefined
+  #isLooking = false
+  #samples = 0
+  #syncs: Summary | undefined
+  #syncMs: number | undefined
+
+  constructor(world: HealthMeterWorld) {
+    this.#world = world
+  }
+
+  /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
+  sample(): OwnHealth {
+    const { datagrams, certificate } = this.#world
+    if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
+    this.#meterSyncs()
+    const [diskFreeBytes, syncMs, passes, ends] = [this.#diskFreeBytes, this.#syncMs, datagrams(), certificate()?.notAfterMs]
+    return {
+      ...(diskFreeBytes !== undefined && { diskFreeBytes }),
+      ...(syncMs !== undefined && { syncMs: Math.ceil(syncMs) }),
+      ...(passes !== undefined && { datagrams: passes }),
+      ...(ends !== undefined && { certificateEndsMs: ends }),
+    }
+  }
+
+  /** One query at a time, so that a hung network disk blocks only one thread. */
+  #lookAtDisk(): void {
+    if (this.#isLooking) return
+    this.#isLooking = true
+    void this.#world.diskFreeBytes().then((bytes) => {
+      this.#diskFreeBytes = bytes
+      this.#isLooking = false
+    })
+  }
+
+  #meterSyncs(): void {
+    const now = this.#world.syncSeconds()
+    // A lower count means that the log was reopened after a demotion and a promotion.
+    const before = now !== undefined && this.#syncs !== undefined && this.#syncs.count <= now.count ? this.#syncs : undefined
+    this.#syncs = now
+    if (now === undefined) this.#syncMs = undefined
+    const count = (now?.count ?? 0) - (before?.count ?? 0)
+    if (now === undefined || count === 0) return
+    const meanMs = (1_000 * (now.sum - (before?.sum ?? 0))) / count
+    this.#syncMs = this.#syncMs === undefined ? meanMs : this.#syncMs + newest * (meanMs - this.#syncMs)
+  }
+}

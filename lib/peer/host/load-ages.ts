@@ -1,0 +1,31 @@
+/** Tracks the age of each node's last load report by the local clock. Task updates do not make a report fresh. Pure. */
+import type { LoadRow } from '../../contract/peers/worker-rows.js'
+
+interface Rise {
+  readonly count: number
+  readonly atMs: number
+}
+
+/** Holds one entry for each node that has reported, until `forget`. */
+export class LoadAges {
+  readonly #rises = new Map<string, Rise>()
+
+  /**
+   * Records the node's current row. Any change of `count` is a new report: a lower count means a restart, since old rows never
+   * arrive after new ones. A hidden row (undefined) keeps its timestamp.
+   */
+  saw(node: string, row: Pick<LoadRow, 'count'> | undefined, nowMs: number): void {
+    if (row === undefined || this.#rises.get(node)?.count === row.count) return
+    this.#rises.set(node, { count: row.count, atMs: nowMs })
+  }
+
+  /** Undefined if the node has never reported. */
+  ageMs(node: string, nowMs: number): number | undefined {
+    const rise = this.#rises.get(node)
+    return rise && nowMs - rise.atMs
+  }
+
+  forget(node: string): void {
+    this.#rises.delete(node)
+  }
+}

@@ -1,0 +1,102 @@
+/** Samples and smooths the load of this machine and process. Publishes it on significant changes, and periodically. */
+
+import type { Clock } from '../../base/clock.js'
+import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../contract/peers/worker-rows.js'
+
+/** Times of all CPUs since the machine started, in any one unit. */
+export interface CpuTimes {
+  readonly busy: number
+  readonly total: number
+}
+
+export interface LoadMeterWorld {
+  readonly clock: Clock
+  cpuTimes(): CpuTimes
+  memoryFreeBytes(): number
+  /** The unreserved resources and the number of tasks. */
+  unreserved(): Pick<LoadRow, 'unreservedCpuNanos' | 'unreservedMemoryBytes' | 'tasks'>
+  /** Called for every sample. A change in health is published with the next report. */
+  health(): OwnHealth
+  tell(load: LoadRow): void
+}
+
+const sampleMs = 2_000
+/** Weight of the newest sample. */
+const newest = 0.3
+/** Noise thresholds: a fraction of total CPU or of free memory, and milliseconds of event loop lag. */
+const difference = 0.1
+const lagDifferenceMs = 50
+/** Minimum time between reports caused by load changes, so that a bursty machine does not flood gossip. */
+const pauseMs = 10_000
+
+export class LoadMeter {
+  readonly #world: LoadMeterWorld
+  #cancelTimer: (() => void) | undefined
+  #was: CpuTimes = { busy: 0, total: 0 }
+  #cpu = 0
+  #lagMs = 0
+  #told: LoadRow | undefined
+  #toldMs = 0
+  #dueMs = 0
+
+  constructor(world: LoadMeterWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const { clock, cpuTimes, health } = this.#world
+    this.#was = cpuTimes()
+    health() // starts the disk query, so that the first report includes its result
+    this.#dueMs = clock.now() + sampleMs
+    this.#cancelTimer ??= clock.every(sampleMs, () => this.#sample())
+  }
+
+  stop(): void {
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
+  }
+
+  #sample(): void {
+    const { clock, cpuTimes, memoryFreeBytes, unreserved, health, tell } = this.#world
+    const nowMs = clock.now()
+    const times = cpuTimes()
+    const totalPassed = times.total - this.#was.total
+    if (totalPassed > 0) this.#cpu += newest * ((times.busy - this.#was.busy) / totalPassed - this.#cpu)
+    this.#was = times
+    this.#lagMs += newest * (Math.max(0, nowMs - this.#dueMs) - this.#lagMs)
+    this.#dueMs = nowMs + sampleMs
+    const load: LoadRow = {
+      count: (this.#told?.count ?? 0) + 1,
+      cpu: Math.round(this.#cpu * 1000) / 1000,
+      lagMs: Math.round(this.#lagMs),
+      memoryFreeBytes: memoryFreeBytes(),
+      ...unreserved(),
+      ...health(),
+      wallMs: Math.round(clock.wallMs()),
+    }
+    if (this.#told !== undefined && !isReportDue(this.#told, load, nowMs - this.#toldMs)) return
+    this.#told = load
+    this.#toldMs = nowMs
+    tell(load)
+  }
+}
+
+function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
+  if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now)) return true
+  return sinceMs >= pauseMs && differs(told, now)
+}
+
+function isOtherwiseReserved(a: LoadRow, b: LoadRow): boolean {
+  return (
+    a.tasks !== b.tasks || a.unreservedCpuNanos !== b.unreservedCpuNanos || a.unreservedMemoryBytes !== b.unreservedMemoryBytes
+  )
+}
+
+function differs(a: LoadRow, b: LoadRow): boolean {
+  const moved = (was: number, is: number): boolean => Math.abs(is - was) > difference * Math.max(Math.abs(was), Math.abs(is))
+  return (
+    Math.abs(a.cpu - b.cpu) > difference ||
+    Math.abs(a.lagMs - b.lagMs) > lagDifferenceMs ||
+    moved(a.memoryFreeBytes, b.memoryFreeBytes)
+  )
+}

@@ -1,0 +1,80 @@
+/** The real host: its processors, memory, disks and addresses. */
+import { createSocket } from 'node:dgram'
+import { statfs } from 'node:fs/promises'
+import { isIPv6 } from 'node:net'
+import { cpus, hostname, networkInterfaces } from 'node:os'
+import { freeMemoryGauge, machineShare } from '../../drivers/host-share.js'
+import type { InterfaceAddress } from '../../overlay/transport/index.js'
+
+/** Any port would do. */
+const discardPort = 9
+
+export interface Machine {
+  readonly hostname: string
+  readonly os: string
+  readonly arch: string
+  readonly pid: number
+  readonly cpus: number
+  readonly memoryBytes: number
+}
+
+/** Processors and memory are those that this process may use. */
+export function thisMachine(): Machine {
+  const { cpus, memoryBytes } = machineShare()
+  return {
+    hostname: hostname(),
+    os: process.platform,
+    arch: process.arch,
+    pid: process.pid,
+    cpus,
+    memoryBytes,
+  }
+}
+
+const engineBridges = /^(?:docker0|docker_gwbridge|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/
+
+/** Addresses this machine has now. */
+export function thisMachinesAddresses(): readonly InterfaceAddress[] {
+  return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
+    addresses.map((address) => (engineBridges.test(name) ? { ...address, isEngineBridge: true } : address)),
+  )
+}
+
+/** The local source address for packets to `host`; undefined if there is no route. Sends nothing. */
+export async function thisMachinesSourceTo(host: string): Promise<string | undefined> {
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
+  try {
+    return await new Promise((resolve) => {
+      // Use listeners: a callback to `connect` would be called for both success and failure.
+      socket.once('error', () => resolve(undefined))
+      socket.once('connect', () => resolve(socket.address().address))
+      socket.connect(discardPort, host)
+    })
+  } finally {
+    socket.close()
+  }
+}
+
+/** Milliseconds of all CPUs since the machine started. */
+export function thisMachinesCpuTimes(): { readonly busy: number; readonly total: number } {
+  let busy = 0
+  let total = 0
+  for (const { times } of cpus()) {
+    const all = times.user + times.nice + times.sys + times.irq + times.idle
+    total += all
+    busy += all - times.idle
+  }
+  return { busy, total }
+}
+
+export const thisMachinesFreeMemory = freeMemoryGauge()
+
+/** The space available to this user on the disk that holds `path`; undefined if unknown. */
+export async function freeDiskBytes(path: string): Promise<number | undefined> {
+  try {
+    const { bavail, bsize } = await statfs(path)
+    return bavail * bsize
+  } catch {
+    return undefined // the path is gone (`DirGuard` reports that), or the file system reports no size
+  }
+}

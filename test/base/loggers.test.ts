@@ -1,0 +1,55 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import t from 'tap'
+import { stderrLogger } from '../../lib/base/loggers.js'
+import { missingLabels, unheeded } from '../../lib/peer/joining/restart-options.js'
+
+t.test('without a logger warnings and errors go to stderr, one line each, and never a flood', (t) => {
+  const lines: string[] = []
+  let nowMs = 0
+  const logger = stderrLogger(
+    (text) => void lines.push(text),
+    () => nowMs,
+  )
+  logger.info({}, 'nothing to say')
+  logger.warn({ error: 'refused\nby b' }, 'a part did not close')
+  logger.error({ error: 'refused' }, 'it was refused')
+  t.strictSame(lines.splice(0), ['skein: a part did not close: refused by b\n', 'skein: it was refused\n'])
+  for (let at = 0; at < 100; at++) logger.warn({}, `line ${at}`)
+  t.equal(lines.splice(0).length, 8)
+  nowMs = 10_000
+  logger.warn({}, 'later')
+  t.strictSame(lines, ['skein: later (92 lines before it were left out)\n'])
+  t.end()
+})
+
+t.test('a warning to a closed stderr does not crash the app', async (t) => {
+  const logger = new URL('../../lib/base/loggers.js', import.meta.url).href
+  const app = `
+    import { setImmediate } from 'node:timers/promises'
+    import { stderrLogger } from '${logger}'
+    for await (const _ of process.stdin) {
+      for (const word of ['first', 'second']) {
+        stderrLogger().warn({}, word)
+        await setImmediate()
+      }
+    }
+    process.stdout.write('alive')`
+  const child = spawn(process.execPath, ['--input-type=module', '-e', app], { stdio: 'pipe' })
+  t.teardown(() => child.kill())
+  const closed = once(child.stderr, 'close')
+  child.stderr.destroy()
+  await closed
+  child.stdin.end('go')
+  t.equal(await text(child.stdout), 'alive')
+})
+
+t.test('a restart applies changed labels and names the ignored options', (t) => {
+  t.strictSame(missingLabels({ zone: 'eu', disk: 'ssd' }, { labels: { zone: 'us', disk: 'ssd', own: 'x' } }), { zone: 'eu' })
+  const given = { name: 'm2', isNamed: true, labels: {}, availability: 'drain', isAvailabilityGiven: true } as const
+  t.match(unheeded(given, { name: 'm1', availability: 'pause' }).join('; '), /name: it stays m1; availability: it is pause; use/)
+  t.strictSame(unheeded(given, { name: 'm2', availability: 'drain' }), [])
+  t.strictSame(unheeded({ ...given, isNamed: false, isAvailabilityGiven: false }, { name: 'm1', availability: 'pause' }), [])
+  t.end()
+})
