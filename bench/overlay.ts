@@ -60,7 +60,7 @@ await add('leader-idle', () => leaderIdleRows())
 await add('peers-formed', () => peersFormedRows(given.members))
 print({ machine: before, rows }, given.format, [
   "The simulator's times are virtual: what the protocol takes, not what this machine takes.",
-  `Members that are processes run with ${nodeFlags.join(' ')} (docs/tuning.md).`,
+  `Members that are processes run with ${nodeFlags.join(' ')} (docs/reference/tuning.md).`,
   'T17: failed by refusals, or by two accusers. The scheduler acts on a refusal at once; where nobody refused, after 7.5 s of silence: who is cut off for 4 s loses nothing.',
   'memberlist: 0.2.2, LAN settings; measured with real members at 3 and 100, modelled above.',
 ])

@@ -1,4 +1,4 @@
-// Writes docs/errors.md from the table in lib/base/errors.ts; `--check` fails when the page is not what it would write.
+// Writes docs/reference/errors.md from the table in lib/base/errors.ts; `--check` fails when the page is not what it would write.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -19,7 +19,7 @@ One class, \`SkeinError\`: match on \`code\` with \`isSkeinError(error, code)\`;
 | --- | --- | --- |
 ${rows.join('\n')}
 `
-const file = join(root, 'docs', 'errors.md')
+const file = join(root, 'docs', 'reference', 'errors.md')
 const codes = [...source.matchAll(/^ {2}(ERR_SKEIN_\w+):/gm)].length
 if (rows.length !== codes) {
   console.error(`${codes - rows.length} codes in lib/base/errors.ts have no words of their own`)
@@ -27,7 +27,7 @@ if (rows.length !== codes) {
 }
 if (process.argv.includes('--check')) {
   if (readFileSync(file, 'utf8') === page) process.exit(0)
-  console.error('docs/errors.md is not what lib/base/errors.ts says: run `node scripts/errors-doc.mjs`')
+  console.error('docs/reference/errors.md is not what lib/base/errors.ts says: run `node scripts/errors-doc.mjs`')
   process.exit(1)
 }
 writeFileSync(file, page)

@@ -35,14 +35,14 @@ t.test('the quick start in the README runs and exits', { timeout: 60_000 }, asyn
 })
 
 t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {
-  const [code] = blocks(page('clusters'), 'js')
+  const [code] = blocks(page('guides/clusters'), 'js')
   const { status, stdout, stderr } = runBlock(t, 'clusters', code as string)
   t.equal(status, 0, stderr)
   t.equal(stdout, 'true m1 hello\n')
 })
 
 t.test('the code of state-machines.md prints what its comments say', { timeout: 60_000 }, async (t) => {
-  const [code] = blocks(page('state-machines'), 'js')
+  const [code] = blocks(page('guides/state-machines'), 'js')
   const { status, stdout, stderr } = runBlock(t, 'state-machines', code as string)
   t.equal(status, 0, stderr)
   t.equal(stdout, 'true\n10\n990\n')
@@ -83,7 +83,7 @@ t.test('every skein command in a shell block exists, and so do its long flags', 
 })
 
 t.test('the commands of secrets-and-configs.md create what the page describes', async (t) => {
-  const lines = blocks(page('secrets-and-configs'), 'console')
+  const lines = blocks(page('guides/secrets-and-configs'), 'console')
     .join('\n')
     .matchAll(/^\$ skein ((?:secret|config|service) .*?)(?:\s+#.*)?$/gm)
   const world = fakeWorld({ cwd: t.testdir({ 'password.txt': 'hunter2', 'nginx.conf': 'events {}' }) })
@@ -104,7 +104,7 @@ t.test('the commands of secrets-and-configs.md create what the page describes', 
 })
 
 t.test('stack-files.md: the example is honoured to the last key', async (t) => {
-  const [yaml] = blocks(page('stack-files'), 'yaml')
+  const [yaml] = blocks(page('guides/stack-files'), 'yaml')
   const { services, findings } = parseStack(yaml as string, { stack: 'shop', dir: '/stack', env: {} })
   t.strictSame(findings.problems, [])
   t.strictSame(findings.notHonoured, [])

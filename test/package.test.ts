@@ -72,7 +72,7 @@ t.test('the program of the package says its version', async (t) => {
 })
 
 t.test('an app is one file after the command of tuning.md, and runs', { timeout: 60_000 }, async (t) => {
-  const page = readFileSync(join(root, 'docs', 'tuning.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs', 'reference', 'tuning.md'), 'utf8')
   const command = /^\$ npx (esbuild app\.mjs .*)$/m.exec(page)?.[1]
   t.ok(command !== undefined)
   const dir = t.testdir({ 'app.mjs': readFileSync(join(root, 'examples', 'embed', 'ten-lines.mjs'), 'utf8') })

@@ -18,7 +18,7 @@ import { fakeWorld } from './cli/fake-world.js'
 import { documents, page, read, root } from './documents.js'
 
 t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
-  const rows = [...page('metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
+  const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
   const peer = await createPeer()
   t.teardown(() => peer.stop())
   const names = rows.map(([, one, other]) => other ?? one)
@@ -39,15 +39,15 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
     return own.length === 0 ? [before] : own.flatMap((each) => names(each, `${before} ${each.name()}`))
   }
   const there = names(await buildProgram(fakeWorld(), () => undefined), 'skein')
-  const documented = [...page('cli').matchAll(/^\| `(skein(?: [a-z]+)+)/gm)].map(([, command]) => command as string)
+  const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z]+)+)/gm)].map(([, command]) => command as string)
   t.strictSame(documented.sort(), there.sort())
-  const codes = [...page('cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
+  const codes = [...page('reference/cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
   t.strictSame(codes, Object.values(exitCodes))
 })
 
 t.test('limits.md gives the bounds that hold', async (t) => {
   const bound = (what: string): string | undefined =>
-    page('limits')
+    page('reference/limits')
       .split('\n')
       .find((line) => line.startsWith(`| ${what}`))
       ?.split('|')[2]
@@ -68,7 +68,7 @@ t.test('limits.md gives the bounds that hold', async (t) => {
 
 t.test('every source file that the design documents name exists', async (t) => {
   const text = documents
-    .filter((path) => /^(ARCHITECTURE|docs\/decisions|docs\/internals)/.test(path))
+    .filter((path) => /^(ARCHITECTURE|docs\/concepts\/(decisions|internals))/.test(path))
     .map(read)
     .join('\n')
   const named = [...text.matchAll(/`([a-z-]+(?:\/[a-z-]+)+)`/g)].map(([, path]) => path as string)

@@ -15,14 +15,14 @@ import { monotonicMs } from './monotonic.js'
 const cluster = 'bench0000000'
 /** One file with all it needs, as an app is deployed. */
 const bundle = fileURLToPath(new URL('./member.bundle.cjs', import.meta.url))
-/** Starts a bundle with V8's code cache. @see docs/tuning.md */
+/** Starts a bundle with V8's code cache. @see docs/reference/tuning.md */
 export const starter = fileURLToPath(new URL('./start.cjs', import.meta.url))
 /**
  * Skips the extra CA certificates that Node would load at startup, since links never use them. Makes malloc request large chunks,
- * which the kernel backs with huge pages. @see docs/tuning.md
+ * which the kernel backs with huge pages. @see docs/reference/tuning.md
  */
 export const memberEnv = { ...process.env, NODE_EXTRA_CA_CERTS: '', MALLOC_TOP_PAD_: String(2 ** 24) }
-/** A process for each member on a few processors: the helper threads of V8's collector would mostly wait for each other. @see docs/tuning.md */
+/** A process for each member on a few processors: the helper threads of V8's collector would mostly wait for each other. @see docs/reference/tuning.md */
 export const nodeFlags: readonly string[] = ['--single-threaded-gc', '--v8-pool-size=1']
 /** Concurrent starts. With more, starts compete for CPU. With fewer, running members gossip about each arrival separately. */
 const startsMax = 32

@@ -1,7 +1,7 @@
 /**
  * `start.cjs BUNDLE [ARGUMENT...]` runs a bundle with V8's code cache, to reuse what another process compiled. If there is no
  * cache, this process writes it twice: early for processes starting right after, and later to cover more functions.
- * @see docs/tuning.md
+ * @see docs/reference/tuning.md
  *
  * Becomes a CommonJS file of its own, which knows nothing of the rest.
  */

@@ -10,7 +10,7 @@ import { type Cluster, type LogCounters, type Member, until } from './cluster.js
 import type { PeerMessage, PeerOrder, PeerSetup, PeerStatus } from './skein-peer.js'
 
 /**
- * V8 flags for low tail latency with one peer per core (docs/tuning.md). A small young generation keeps scavenges short. More
+ * V8 flags for low tail latency with one peer per core (docs/reference/tuning.md). A small young generation keeps scavenges short. More
  * than one helper thread would only compete with the other peers.
  */
 export const nodeFlags: readonly string[] = ['--max-semi-space-size=4', '--v8-pool-size=1']

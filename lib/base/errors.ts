@@ -1,6 +1,6 @@
 /**
  * Every error code of skein with the type of its `detail`. A definite failure and an unknown outcome have different codes.
- * `docs/errors.md` is generated from these comments. `retry.ts` lists the codes that may be retried.
+ * `docs/reference/errors.md` is generated from these comments. `retry.ts` lists the codes that may be retried.
  */
 export interface ErrorDetail {
   /** An option is missing, unknown, of a wrong type or out of range; the message names it and the remedy. */

@@ -1,4 +1,4 @@
-/** The public types of the cluster's history. See docs/events.md. */
+/** The public types of the cluster's history. See docs/guides/events.md. */
 import type { EventFacts } from '../model/event.js'
 
 export interface ClusterEvent extends EventFacts {

@@ -1,4 +1,4 @@
-/** The public types for images, registries and volumes. See docs/images.md and docs/volumes.md. */
+/** The public types for images, registries and volumes. See docs/guides/images.md and docs/guides/volumes.md. */
 import type { BuildSettings } from '../drivers/engine-store.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'

@@ -1,4 +1,4 @@
-/** The public types of the key-value store. See docs/kv.md. */
+/** The public types of the key-value store. See docs/guides/kv.md. */
 import type { SkeinError } from '../base/errors.js'
 import type { Call } from './call.js'
 import type { Version } from './objects.js'

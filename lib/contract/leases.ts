@@ -1,4 +1,4 @@
-/** The public types of locks, singletons, leader work and schedules. See docs/coordination.md. */
+/** The public types of locks, singletons, leader work and schedules. See docs/guides/coordination.md. */
 
 import { claimNameBytesMax } from '../model/lease.js'
 import type { Call } from './call.js'

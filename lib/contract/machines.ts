@@ -1,4 +1,4 @@
-/** The public types of an app's replicated state machines. See docs/state-machines.md. */
+/** The public types of an app's replicated state machines. See docs/guides/state-machines.md. */
 import type { Call } from './call.js'
 import type { List } from './objects.js'
 

@@ -95,7 +95,7 @@ export interface Endpoints {
    * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
    */
   address(service: string, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
-  /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/names.md. */
+  /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/guides/names.md. */
   agent(): Agent
   /** As `agent`, for `fetch('http://web/', { dispatcher })`. */
   dispatcher(): FetchDispatcher

@@ -1,4 +1,4 @@
-/** The public types of topics. See docs/topics.md. */
+/** The public types of topics. See docs/guides/topics.md. */
 import type { Call } from './call.js'
 
 export interface SubscribeOptions {

@@ -16,7 +16,7 @@ export type EventKind = (typeof eventKinds)[number]
 
 export interface EventFacts {
   readonly kind: EventKind
-  /** One word, such as `created`. docs/events.md lists the actions of each kind. */
+  /** One word, such as `created`. docs/guides/events.md lists the actions of each kind. */
   readonly action: string
   /** The name of the object. */
   readonly name: string

@@ -1,4 +1,4 @@
-/** The records behind locks, singletons, leader work and schedules. See docs/internals/leases.md. */
+/** The records behind locks, singletons, leader work and schedules. See docs/concepts/internals/leases.md. */
 
 /** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
 export interface Lease {

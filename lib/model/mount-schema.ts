@@ -87,5 +87,6 @@ function checkSource(mount: Mount, where: string): void {
 
 function refuseUnknownTemplate(value: string, where: string): void {
   const [unknown] = unknownTemplates(value)
-  if (unknown !== undefined) throw invalid(where, `unknown template ${unknown}; see docs/volumes.md for the known ones`, value)
+  if (unknown !== undefined)
+    throw invalid(where, `unknown template ${unknown}; see docs/guides/volumes.md for the known ones`, value)
 }

@@ -71,7 +71,7 @@ export interface PeerOptions {
   readonly managers?: number
   /** Default: the process driver, and inline with no functions. */
   readonly drivers?: readonly RuntimeDriver[]
-  /** The app's state machines by name. Give them to every peer that is or may become a manager. See docs/state-machines.md. */
+  /** The app's state machines by name. Give them to every peer that is or may become a manager. See docs/guides/state-machines.md. */
   readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown>>>
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. Has no effect without `dir`. */
   readonly keepTasks?: boolean

@@ -25,12 +25,12 @@ export interface PeerEvents {
   stall: [{ readonly blockedMs: number }]
 }
 
-/** Numbers, and tables of them; docs/metrics.md says what each means and in which unit. */
+/** Numbers, and tables of them; docs/reference/metrics.md says what each means and in which unit. */
 export interface Metrics {
   readonly [name: string]: number | Readonly<Record<string, number>>
 }
 
-/** The dashboard that a peer serves. See docs/dashboard.md. */
+/** The dashboard that a peer serves. See docs/guides/dashboard.md. */
 export interface Dashboard {
   /** host:port, with the port that was bound. */
   readonly address: string

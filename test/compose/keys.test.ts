@@ -10,7 +10,7 @@ const joinKeys = (parent: string, key: string): string => (parent === '' ? key :
 
 /** The class of each key in the documented table, by its path without the names that users choose. */
 const classes = new Map(
-  [...page('compose-keys').matchAll(/^\| (.+?) \| (`.+?) \| (\w+) \|/gm)].flatMap(([, under, keys, kind]) =>
+  [...page('reference/compose-keys').matchAll(/^\| (.+?) \| (`.+?) \| (\w+) \|/gm)].flatMap(([, under, keys, kind]) =>
     namesIn(under).flatMap((parent) => namesIn(keys).map((key) => [joinKeys(parent, key), kind] as const)),
   ),
 )

@@ -1,4 +1,4 @@
-/** Runs the examples shared-cache and chat, and the app of docs/my-app.md, each as three processes. */
+/** Runs the examples shared-cache and chat, and the app of docs/guides/my-app.md, each as three processes. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
@@ -65,7 +65,7 @@ t.test('chat: a room spans the processes, and a killed server leaves the list', 
 })
 
 t.test('my-app.md: one counter, and a poller that moves on SIGTERM', async (t) => {
-  const code = /```js\n([\s\S]*?)```/.exec(page('my-app'))?.[1] ?? ''
+  const code = /```js\n([\s\S]*?)```/.exec(page('guides/my-app'))?.[1] ?? ''
   t.ok(code.split('\n').length <= 40)
   const apps = await startThree(t, '--input-type=module', '--eval', code)
   for (const [at, app] of apps.entries()) t.equal(await app.ask('/'), `200 visit ${at + 1}`)

@@ -90,8 +90,8 @@ t.test('10: an entry on a majority stays uncommitted and is overwritten', async 
   t.same([play(10).leaders, play(10).stored.slice(1)], [['S5 in 4'], ['', '', '', '']])
 })
 
-t.test('every lesson is in docs/lessons.md, and only the fifth breaks a property', async (t) => {
-  const page = readFileSync(new URL('../../../docs/lessons.md', import.meta.url), 'utf8')
+t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a property', async (t) => {
+  const page = readFileSync(new URL('../../../docs/guides/lessons.md', import.meta.url), 'utf8')
   for (const [at, { title, link, story, question, answer }] of lessons.entries()) {
     t.same(
       [title, link, story, question, answer].filter((text) => !page.includes(text)),

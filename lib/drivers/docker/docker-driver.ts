@@ -32,7 +32,7 @@ import { TaskData } from './task-data.js'
 
 /**
  * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads on first
- * use. Containers survive a crash of the peer, and its next start takes them over. See docs/containers.md.
+ * use. Containers survive a crash of the peer, and its next start takes them over. See docs/guides/containers.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
 export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {

@@ -38,7 +38,7 @@ function linesOf(name: string, value: number | Table): string[] {
 
 function heading(name: string, type: string): string[] {
   const words = name.replace(/^skein_|_total$/g, '').replaceAll('_', ' ')
-  return [`# HELP ${name} ${words} (see skein's docs/metrics.md)`, `# TYPE ${name} ${type}`]
+  return [`# HELP ${name} ${words} (see skein's docs/reference/metrics.md)`, `# TYPE ${name} ${type}`]
 }
 
 function sample(series: string, value: number): string {

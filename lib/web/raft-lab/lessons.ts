@@ -8,7 +8,7 @@ export interface Lesson {
   readonly answer: string
 }
 
-/** Tests check each story against its run, and docs/lessons.md against this list. */
+/** Tests check each story against its run, and docs/guides/lessons.md against this list. */
 export const lessons: readonly Lesson[] = [
   {
     title: 'Why a majority',

@@ -10,7 +10,7 @@ import { DataJudge } from './data.js'
 import { type Disturbance, deadlineOf, errands, type Failure } from './gaps.js'
 
 const lookMs = 1_000
-/** docs/ports.md */
+/** docs/guides/ports.md */
 const drainMs = 30_000
 
 export class Judge {

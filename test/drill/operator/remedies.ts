@@ -24,7 +24,7 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
 
 const recoveries = new WeakMap<Operator, Promise<void>>()
 
-/** Two destroyed disks are a majority that never returns. docs/failures.md has the remedy. */
+/** Two destroyed disks are a majority that never returns. docs/concepts/failures.md has the remedy. */
 async function recoverIfAlone(operator: Operator): Promise<void> {
   const { desk, site } = operator
   if (site.hosts.filter((host) => host.hasIdentity).length > 1 && !recoveries.has(operator)) return

@@ -22,7 +22,7 @@ export async function found(operator: Operator): Promise<void> {
 
 const previousLevel = 4
 
-/** docs/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
+/** docs/guides/upgrade.md. Release 0.4.0 waits 30 s for a WebSocket when it stops, so each stop counts as the loss of a host. */
 export async function upgrade(operator: Operator): Promise<void> {
   const { judge, site, story } = operator
   await saveCluster(operator)
@@ -48,7 +48,7 @@ export async function upgrade(operator: Operator): Promise<void> {
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-rm', constraint])
 }
 
-/** docs/backup.md. The shop returns to the files of the last backup. */
+/** docs/guides/backup.md. The shop returns to the files of the last backup. */
 export async function restore(operator: Operator): Promise<void> {
   const { backup, desk, judge, site } = operator
   if (backup === undefined) throw new Error('there is no backup')

@@ -26,7 +26,7 @@ export async function renew(operator: Operator, { kind }: Renewal): Promise<void
   )
 }
 
-/** Follows docs/backup.md. Any host may be the first, and the others join some seconds later. */
+/** Follows docs/guides/backup.md. Any host may be the first, and the others join some seconds later. */
 export async function restoreCluster(operator: Operator): Promise<void> {
   const { world, backup } = operator
   const [first, ...others] = shuffle(world.time.random, world.hosts)
