@@ -32,14 +32,13 @@ import {
 } from '../wire/decode.js'
 import { leaseOpReaders } from './lease-codec.js'
 import { machineOpReaders } from './machine-codec.js'
-import { readPlainPut, writePlainPut } from './plain-put.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 export function encodeCommand(command: StoreCommand): Uint8Array {
-  const data = writePlainPut(command) ?? encode(command)
+  const data = encode(command)
   if (data.length <= commandBytesMax) return data
   const words = `command: ${data.length} bytes, at most ${commandBytesMax}; split it into several`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'command', size: data.length, limit: commandBytesMax })
@@ -47,8 +46,6 @@ export function encodeCommand(command: StoreCommand): Uint8Array {
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE with the path of what is wrong, ERR_SKEIN_INVALID_SPEC */
 export function decodeCommand(data: Uint8Array): StoreCommand {
-  const put = readPlainPut(data)
-  if (put !== undefined && isRequestId(put.requestId)) return put
   return read(commandReader, decode(data, commandBytesMax), 'command')
 }
 
@@ -230,12 +227,8 @@ const opReader = tagged('op', {
 /** A caller's request id has at most 128 characters. A retried transaction appends the attempt number. */
 const requestIdMax = 140
 
-function isRequestId({ length }: string): boolean {
-  return length >= 1 && length <= requestIdMax
-}
-
 const requestId = refine(string, (id, path) => {
-  if (isRequestId(id)) return id
+  if (id.length >= 1 && id.length <= requestIdMax) return id
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `${path}: expected 1 to ${requestIdMax} characters, got ${id.length}`, { path })
 })
 

@@ -8,7 +8,6 @@ import { SkeinError } from '../base/errors.js'
 import { decode, encode } from '../wire/codec.js'
 import { anything, array, natural, read, string } from '../wire/decode.js'
 import { brokenInvariantsInTurns } from './invariants.js'
-import { plainRowBytesMax, readPlainRow, writePlainRow } from './plain-rows.js'
 import { packRow, unpackRow } from './row-codec.js'
 import type { Row } from './rows.js'
 import { Tables } from './tables.js'
@@ -49,7 +48,7 @@ function* chunksOf(rows: Iterable<Row>, version: number): Generator<Uint8Array |
   let count = 0
   writer.add(encode([format, formatVersion, version]))
   for (const row of rows) {
-    writer.addRow(row)
+    writer.add(encode(packRow(row)))
     if (++count % rowsPerTurn === 0) yield undefined
     while (writer.sizeBytes >= snapshotChunkBytes) yield writer.takeChunk()
   }
@@ -62,16 +61,14 @@ class FrameWriter {
   sizeBytes = 0
 
   add(frame: Uint8Array): void {
-    const start = this.#makeRoom(frame.length)
-    this.#bytes.set(frame, start)
-    this.#close(start, start + frame.length)
-  }
-
-  addRow(row: Row): void {
-    const start = this.#makeRoom(plainRowBytesMax)
-    const end = writePlainRow(this.#bytes, start, row)
-    if (end === undefined) this.add(encode(packRow(row)))
-    else this.#close(start, end)
+    const end = this.sizeBytes + lengthBytes + frame.length
+    if (end > this.#bytes.length) {
+      const larger = Buffer.allocUnsafe(end + snapshotChunkBytes)
+      this.#bytes.copy(larger, 0, 0, this.sizeBytes)
+      this.#bytes = larger
+    }
+    this.#bytes.set(frame, this.#bytes.writeUInt32BE(frame.length, this.sizeBytes))
+    this.sizeBytes = end
   }
 
   takeChunk(): Uint8Array {
@@ -79,21 +76,6 @@ class FrameWriter {
     this.#bytes = this.#bytes.subarray(chunk.length)
     this.sizeBytes -= chunk.length
     return chunk
-  }
-
-  /** Returns the offset at which the next frame's contents begin. */
-  #makeRoom(frameBytes: number): number {
-    const start = this.sizeBytes + lengthBytes
-    if (start + frameBytes <= this.#bytes.length) return start
-    const larger = Buffer.allocUnsafe(start + frameBytes + snapshotChunkBytes)
-    this.#bytes.copy(larger, 0, 0, this.sizeBytes)
-    this.#bytes = larger
-    return start
-  }
-
-  #close(start: number, end: number): void {
-    this.#bytes.writeUInt32BE(end - start, start - lengthBytes)
-    this.sizeBytes = end
   }
 }
 
@@ -122,7 +104,7 @@ function takeFrames(bytes: Buffer, reader: SnapshotReader): number {
     const start = at + lengthBytes
     if (start + length > bytes.length) break
     at = start + length
-    reader.take(bytes, start, at)
+    reader.take(decode(bytes.subarray(start, at), frameBytesMax))
   }
   return at
 }
@@ -132,13 +114,7 @@ class SnapshotReader {
   #state: 'header' | 'rows' | 'done' = 'header'
   #rows = 0
 
-  take(bytes: Buffer, start: number, end: number): void {
-    const row = this.#state === 'rows' ? readPlainRow(bytes, start, end) : undefined
-    if (row === undefined) this.#takeDecoded(decode(bytes.subarray(start, end), frameBytesMax))
-    else this.#takeRow(row)
-  }
-
-  #takeDecoded(frame: unknown): void {
+  take(frame: unknown): void {
     if (this.#state === 'done') throw refusal('it goes on after its end')
     if (this.#state === 'header') this.#takeHeader(frame)
     else if (Array.isArray(frame) && frame[0] === 'end') this.#takeFooter(frame)
