@@ -8,7 +8,7 @@ import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-rout
 import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'
-import { pemOf } from '../store/http-routes.js'
+import { pemOf } from '../store/nouns/service/http-routes.js'
 import type { View } from '../store/view.js'
 import type { OpenSecret } from './assignments.js'
 

@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { readConstraints } from './constraints.js'
-import { refuseModeChange } from './mode-schema.js'
+import { refuseModeChange } from './resolve-mode.js'
 import { markChecked, resolveServiceSpec } from './resolve-service.js'
 import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec } from './service.js'
 import { invalid } from './validate.js'

@@ -6,7 +6,7 @@ import type { Node } from '../model/node.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { levelOfTask } from '../model/task-level.js'
-import type { Share } from '../store/census.js'
+import type { Share } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */

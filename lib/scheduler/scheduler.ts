@@ -6,7 +6,7 @@
 import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import { type Census, sharesOf } from '../store/census.js'
+import { type Census, sharesOf } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
 import { explain, type PlacementReport } from './explain.js'
 import { Filters } from './filters.js'

@@ -1,7 +1,7 @@
 /** Returns a replacement to the node that has its slot's image volume, if that node can take it. Pure. */
 import { isTerminal, type Task } from '../model/task.js'
+import { lastRunOf } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
-import { lastRunOf } from '../store/volume-queries.js'
 import { Filters } from './filters.js'
 import type { Group } from './groups.js'
 import { type NodeTable, status } from './node-table.js'

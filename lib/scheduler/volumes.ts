@@ -1,8 +1,8 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 import type { Task } from '../model/task.js'
 import { dataOf, keyOf } from '../model/volume.js'
+import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
-import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/volume-queries.js'
 import { type Group, groupKeyOf } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'
 import type { PlacementStep } from './scheduler.js'

@@ -5,10 +5,12 @@
 import { SkeinError } from '../base/errors.js'
 import type { Op, Outcome, StoreCommand } from '../model/command.js'
 import { levelOf } from '../model/level.js'
-import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './apply-cluster.js'
-import { markPreDeployed, recordRun, recordSkipped, startJob } from './apply-job.js'
-import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './apply-kv.js'
-import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './apply-lease.js'
+import type { Change } from './changes.js'
+import { Draft } from './draft.js'
+import { foundCluster, raiseLevel, setAccess, setClusterSettings } from './nouns/cluster/ops.js'
+import { checkKey, deleteKey, expireKeys, incrementKey, limitKey, putKey } from './nouns/kv/ops.js'
+import { askClaim, dropClaim, endLease, openLease, recoverLeases } from './nouns/lease/ops.js'
+import { endRun, skipTimes, startRun, succeedLate } from './nouns/lease/run-ops.js'
 import {
   addPiece,
   appendCommand,
@@ -17,8 +19,8 @@ import {
   removeMachine,
   setVersion,
   switchCheckpoint,
-} from './apply-machine.js'
-import { createNetwork, removeNetwork } from './apply-network.js'
+} from './nouns/machine/ops.js'
+import { createNetwork, removeNetwork } from './nouns/network/ops.js'
 import {
   certifyNode,
   createNode,
@@ -28,12 +30,12 @@ import {
   removeNode,
   settleKey,
   updateNode,
-} from './apply-node.js'
-import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './apply-payload.js'
-import { logIn, logOut } from './apply-registry.js'
-import { becomeRole, desireRole } from './apply-role.js'
-import { beginDrain, markProved, recordDrained, steerRollout, stepRollout } from './apply-rollout.js'
-import { endRun, skipTimes, startRun, succeedLate } from './apply-run.js'
+} from './nouns/node/ops.js'
+import { becomeRole, desireRole } from './nouns/node/role-ops.js'
+import { createConfig, createSecret, removeConfig, removeSecret, updateConfig, updateSecret } from './nouns/payload/ops.js'
+import { logIn, logOut } from './nouns/registry/ops.js'
+import { markCertified } from './nouns/service/http-routes.js'
+import { markPreDeployed, recordRun, recordSkipped, startJob } from './nouns/service/job-ops.js'
 import {
   createService,
   noteEnsured,
@@ -42,12 +44,10 @@ import {
   retireService,
   updateService,
   writeService,
-} from './apply-service.js'
-import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './apply-tasks.js'
-import { adoptVolume, bindVolume, forgetVolume, markVolume, noteImageVolumes } from './apply-volume.js'
-import type { Change } from './changes.js'
-import { Draft } from './draft.js'
-import { markCertified } from './http-routes.js'
+} from './nouns/service/ops.js'
+import { beginDrain, markProved, recordDrained, steerRollout, stepRollout } from './nouns/service/rollout-ops.js'
+import { assignTasks, createTasks, desireTasks, observeTasks, recordProgress, removeTasks } from './nouns/task/ops.js'
+import { adoptVolume, bindVolume, forgetVolume, markVolume, noteImageVolumes } from './nouns/volume/ops.js'
 import { recordEvents } from './record-events.js'
 import { requestsKept, type Tables } from './tables.js'
 

@@ -30,8 +30,8 @@ import {
   string,
   tagged,
 } from '../wire/decode.js'
-import { leaseOpReaders } from './lease-codec.js'
-import { machineOpReaders } from './machine-codec.js'
+import { leaseOpReaders } from './nouns/lease/rows.js'
+import { machineOpReaders } from './nouns/machine/rows.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024

@@ -1,9 +1,9 @@
 /** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
 import type { StoreCommand } from '../model/command.js'
 import type { Change } from './changes.js'
+import type { LastGenerations } from './nouns/task/task-index.js'
 import { type Row, slotKey } from './rows.js'
 import type { Tables } from './tables.js'
-import type { LastGenerations } from './task-index.js'
 
 interface ForgottenSlots {
   readonly kind: 'slots'

@@ -6,10 +6,10 @@
  * @module
  */
 export { type Applied, applyCommand } from './apply.js'
-export { keyBytesMax, valueBytesMax } from './apply-kv.js'
 export type { Change, ChangeKind, StoreChange } from './changes.js'
 export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
+export { keyBytesMax, valueBytesMax } from './nouns/kv/ops.js'
 export {
   managersOf,
   newestTask,

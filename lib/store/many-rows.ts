@@ -1,6 +1,7 @@
 /** Makes the rows of the large tables one at a time, so that the start of a snapshot does not stall a manager. Pure. */
+
+import type { TaskIndex } from './nouns/task/task-index.js'
 import { type AnsweredRequest, type Row, slotKey } from './rows.js'
-import type { TaskIndex } from './task-index.js'
 import type { KeyValue } from './view.js'
 
 export function* joined(...parts: readonly Iterable<Row>[]): Generator<Row> {

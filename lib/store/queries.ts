@@ -8,7 +8,7 @@ import type { PayloadKind } from '../model/payload.js'
 import type { Secret } from '../model/secret.js'
 import type { Service } from '../model/service.js'
 import { type Task, taskId } from '../model/task.js'
-import { steadyTaskOf } from './census.js'
+import { steadyTaskOf } from './nouns/task/census.js'
 import type { View } from './view.js'
 
 /** The shortest id prefix accepted. A shorter prefix could match another id by chance. */

@@ -11,8 +11,8 @@ import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
-import type { LeaseRow } from './lease-tables.js'
-import type { MachineRow } from './machine-tables.js'
+import type { LeaseRow } from './nouns/lease/tables.js'
+import type { MachineRow } from './nouns/machine/tables.js'
 import type { KeyValue } from './view.js'
 
 export interface Counters {

@@ -8,10 +8,10 @@ import type { Secret } from '../model/secret.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import type { VolumeBinding } from '../model/volume.js'
-import type { Census, Share } from './census.js'
-import type { EventTable } from './event-table.js'
-import type { LeaseView } from './lease-tables.js'
-import type { MachineView } from './machine-tables.js'
+import type { EventTable } from './nouns/event/table.js'
+import type { LeaseView } from './nouns/lease/tables.js'
+import type { MachineView } from './nouns/machine/tables.js'
+import type { Census, Share } from './nouns/task/census.js'
 
 /** A replicated key with its value. */
 export interface KeyValue {

@@ -7,7 +7,7 @@ import { type InlineFunction, inlineDriver } from '../../lib/drivers/index.js'
 import type { Peer, PeerOptions, ServiceSpec } from '../../lib/index.js'
 import { WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { valueBytesMax } from '../../lib/store/apply-kv.js'
+import { valueBytesMax } from '../../lib/store/nouns/kv/ops.js'
 import { eventually, freshDir, quick, type Teardown } from './support.js'
 import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from './traces.js'
 

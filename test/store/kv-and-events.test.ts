@@ -7,8 +7,8 @@ import { KeyExpiry } from '../../lib/manager/keepers/key-expiry.js'
 import type { Op } from '../../lib/model/command.js'
 import { eventsKept } from '../../lib/model/event.js'
 import { leaseId } from '../../lib/model/lease.js'
-import { ephemeralKeysMax } from '../../lib/store/apply-kv.js'
 import { type Store, tablesFromChunks } from '../../lib/store/index.js'
+import { ephemeralKeysMax } from '../../lib/store/nouns/kv/ops.js'
 import { found, node, openHarness, put, service } from './harness.js'
 
 async function open(level = 3) {

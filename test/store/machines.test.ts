@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type Machine, type MachineOp, machinesMax, tailBytesMax } from '../../lib/model/machine.js'
-import { refuseFullTail } from '../../lib/store/apply-machine.js'
 import { brokenInvariants, type Tables } from '../../lib/store/index.js'
+import { refuseFullTail } from '../../lib/store/nouns/machine/ops.js'
 import { description, found, openHarness } from './harness.js'
 
 const [name, data] = ['m', Uint8Array.of(1)]

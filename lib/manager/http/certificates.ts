@@ -7,7 +7,7 @@ import { messageOf } from '../../base/errors.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { invalid } from '../../model/validate.js'
-import { pemOf } from '../../store/http-routes.js'
+import { pemOf } from '../../store/nouns/service/http-routes.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
 

@@ -1,6 +1,6 @@
 /** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
 import type { RouteCertificate } from '../../contract/routes.js'
-import { allRoutes, pemOf } from '../../store/http-routes.js'
+import { allRoutes, pemOf } from '../../store/nouns/service/http-routes.js'
 import { type CertificateWorld, readValidity, type Validity } from './certificates.js'
 
 /** Somebody has to renew a certificate from a secret, which may take days. */

@@ -1,7 +1,7 @@
 /** Turns claims and duty records into the list that users see. Pure. */
 import type { Claimant, Duty, DutyRun } from '../../contract/leases.js'
 import { type Claim, type DutyRecord, type Run, type Skip, skipReasons } from '../../model/lease.js'
-import { runsKept } from '../../store/apply-run.js'
+import { runsKept } from '../../store/nouns/lease/run-ops.js'
 import type { View } from '../../store/view.js'
 
 export function presentDuties(view: View, only: 'lock' | undefined): readonly Duty<number>[] {

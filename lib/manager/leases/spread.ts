@@ -1,6 +1,6 @@
 /** Chooses the singletons and schedules that should move to a peer with fewer of them. Pure. */
 import type { Claim } from '../../model/lease.js'
-import type { LeaseView } from '../../store/lease-tables.js'
+import type { LeaseView } from '../../store/nouns/lease/tables.js'
 
 /**
  * Returns the tickets of the holders that should yield. Moving interrupts work, so a difference of one is left alone.

@@ -17,8 +17,8 @@ import {
   resultOf,
   wordsOf,
 } from '../../machines/index.js'
-import { refuseFullTail } from '../../store/apply-machine.js'
 import { type Accepted, refusalOf } from '../../store/index.js'
+import { refuseFullTail } from '../../store/nouns/machine/ops.js'
 import { Checkpoints, type CheckpointWorld } from './checkpoints.js'
 import { DigestWriter } from './digest-writer.js'
 import type { MachineCalls } from './requests.js'

@@ -5,7 +5,7 @@ import type { MachineAnswer } from '../../contract/machines.js'
 import type { CopyReport } from '../../machines/index.js'
 import type { MachineOp } from '../../model/machine.js'
 import type { Accepted } from '../../store/index.js'
-import { machineOpReaders } from '../../store/machine-codec.js'
+import { machineOpReaders } from '../../store/nouns/machine/rows.js'
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../wire/decode.js'
 
 /** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the answer is null. */

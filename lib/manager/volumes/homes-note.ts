@@ -2,8 +2,8 @@
 import type { Task } from '../../model/task.js'
 import { bindCommand, dataWords, unknownNode } from '../../model/volume.js'
 import { homesFor } from '../../scheduler/index.js'
+import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
-import { homesOfTask } from '../../store/volume-queries.js'
 
 /** Names the homes that `reason` does not, and gives a task that waits for its data's node the ways out. */
 export function homesNote(view: View, task: Task, reason: string): string {

@@ -3,8 +3,8 @@ import { SkeinError } from '../../base/errors.js'
 import type { Op } from '../../model/command.js'
 import { displacedMessage, isTerminal, rank, type Task } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
+import { boundVolumesOfTask, homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
-import { boundVolumesOfTask, homeOf } from '../../store/volume-queries.js'
 
 export type BindOp = Extract<Op, { op: 'volume.bind' }>
 

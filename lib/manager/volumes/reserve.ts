@@ -7,8 +7,8 @@ import type { Node } from '../../model/node.js'
 import { addResources, fits, noResources } from '../../model/resources.js'
 import { dataOf, isPath, keyOf } from '../../model/volume.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../scheduler/index.js'
+import { homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
-import { homeOf } from '../../store/volume-queries.js'
 import type { AdoptOp, Planned } from './adopt.js'
 
 /** Only first slots are reserved. The scheduler ties the volumes of further slots. */

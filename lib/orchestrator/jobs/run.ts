@@ -5,7 +5,7 @@
 import type { RunRecord } from '../../model/job-run.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
-import type { Census } from '../../store/census.js'
+import type { Census } from '../../store/nouns/task/census.js'
 import type { View } from '../../store/view.js'
 import { globalPlaces } from '../global.js'
 import { inSteps, type PlanStep } from '../plan.js'

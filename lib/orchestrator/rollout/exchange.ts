@@ -7,7 +7,7 @@
 import { isFailing } from '../../model/health.js'
 import type { Task } from '../../model/task.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../scheduler/index.js'
-import { homesOfTask } from '../../store/volume-queries.js'
+import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { type Course, isHeld, versionForMove } from './course.js'

@@ -10,7 +10,7 @@ import { isTerminal, rank, type Task, type TaskState } from '../../model/task.js
 import { type PlacementReport, placementSteps } from '../../scheduler/index.js'
 import { applyCommand } from '../../store/apply.js'
 import type { Change } from '../../store/changes.js'
-import { decide } from '../../store/decide.js'
+import { decide } from '../../store/nouns/service/decide.js'
 import type { Row } from '../../store/rows.js'
 import { refusalOf } from '../../store/store.js'
 import { Tables } from '../../store/tables.js'

@@ -1,6 +1,6 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
 import { nodeIsLost } from '../../scheduler/index.js'
-import { type Share, steadyTaskOf } from '../../store/census.js'
+import { type Share, steadyTaskOf } from '../../store/nouns/task/census.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'

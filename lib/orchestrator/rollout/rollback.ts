@@ -5,8 +5,8 @@ import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
-import { idsIn } from '../../store/apply-service.js'
-import { claimPorts } from '../../store/published-ports.js'
+import { idsIn } from '../../store/nouns/service/ops.js'
+import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'
 
 /**

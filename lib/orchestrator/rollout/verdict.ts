@@ -5,7 +5,7 @@ import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../m
 import { taskId } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
-import { homesOfTask } from '../../store/volume-queries.js'
+import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'

@@ -1,8 +1,8 @@
 /** Three managers with the real raft core, command codec and store. The leader can be lost at any point of a command. */
 import assert from 'node:assert/strict'
 import type { Op } from '../../../lib/model/command.js'
-import { decide } from '../../../lib/store/decide.js'
 import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../lib/store/index.js'
+import { decide } from '../../../lib/store/nouns/service/decide.js'
 import { packRow, unpackRow } from '../../../lib/store/row-codec.js'
 import { group } from '../../raft/core/harness.js'
 

@@ -7,7 +7,7 @@ import type { Service } from '../../../lib/model/service.js'
 import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
 import { drainOps, newDeploy } from '../../../lib/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../lib/orchestrator/task-facts.js'
-import { decide } from '../../../lib/store/decide.js'
+import { decide } from '../../../lib/store/nouns/service/decide.js'
 import type { View } from '../../../lib/store/view.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../bench-cluster.js'
 

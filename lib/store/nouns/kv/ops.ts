@@ -1,0 +1,111 @@
+/** Applies operations on the key-value table. Pure. */
+import { SkeinError } from '../../../base/errors.js'
+import type { Op } from '../../../model/command.js'
+import type { Draft } from '../../draft.js'
+import type { KeyValue } from '../../view.js'
+import { leaseOf } from '../lease/ops.js'
+
+/** Longest key, in bytes of UTF-8. */
+export const keyBytesMax = 512
+/** Largest value of a key. */
+export const valueBytesMax = 1024 * 1024
+/** The limit on all keys and values together. Every manager holds them in memory. */
+export const allKeysBytesMax = 512 * 1024 * 1024
+/** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
+export const ephemeralKeysMax = 20_000
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+export function putKey(draft: Draft, { key, value, ifVersion }: OpOf<'kv.put'>): void {
+  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+  refuseOver('value', value.byteLength, valueBytesMax)
+  if (key === '')
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'key: expected at least one character, got ""', { option: 'key', got: key })
+  const was = draft.tables.key(key)
+  if (ifVersion !== undefined) checkVersion(key, was?.version, ifVersion)
+  const grownBytes = value.byteLength - (was?.value.byteLength ?? -Buffer.byteLength(key))
+  if (grownBytes > 0) refuseOver('all keys together', draft.tables.keysBytes + grownBytes, allKeysBytesMax)
+  draft.write({ kind: 'kv', key, record: { key, value, version: draft.version } })
+}
+
+export function checkKey({ tables }: Draft, { key, version, value }: OpOf<'kv.check'>): void {
+  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+  const found = tables.key(key)
+  if (version !== undefined) checkVersion(key, found?.version, version)
+  if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
+  throw conflict(key, found?.version, 0, `expected a certain value, but it ${found === undefined ? 'is absent' : 'has another'}`)
+}
+
+export function limitKey(draft: Draft, { key, ttlMs, lease }: OpOf<'kv.lifetime'>): void {
+  const was = draft.tables.key(key)
+  if (was === undefined) return
+  if (lease !== undefined) checkLease(draft, key, lease)
+  const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
+  draft.write({ kind: 'kv', key, record: { ...was, ...expiry, ...(lease !== undefined && { lease }) } })
+}
+
+function checkLease(draft: Draft, key: string, lease: string): void {
+  leaseOf(draft, lease)
+  const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
+  if (size <= limit) return
+  const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'ephemeral keys', size, limit })
+}
+
+export function incrementKey(draft: Draft, { key, by, ttlMs }: OpOf<'kv.increment'>): void {
+  const found = draft.tables.key(key)
+  // A count added to an expired key would be deleted with it a moment later.
+  const was = found !== undefined && isExpired(found, draft) ? undefined : found
+  const sum = (was === undefined ? 0 : counterOf(was)) + by
+  if (!Number.isSafeInteger(sum)) {
+    const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
+  }
+  const value = new TextEncoder().encode(String(sum))
+  putKey(draft, { op: 'kv.put', key, value })
+  if (was !== undefined) draft.write({ kind: 'kv', key, record: { ...was, value, version: draft.version } })
+  else if (ttlMs !== undefined) limitKey(draft, { op: 'kv.lifetime', key, ttlMs })
+  draft.result = sum
+}
+
+export function expireKeys(draft: Draft, { count }: OpOf<'kv.expire'>): void {
+  let left = count
+  for (const record of draft.tables.keyLifetimes.expiring()) {
+    if (left-- === 0 || !isExpired(record, draft)) return
+    draft.write({ kind: 'kv', key: record.key, record: undefined })
+  }
+}
+
+/** Deleting a missing key succeeds. */
+export function deleteKey(draft: Draft, { key }: OpOf<'kv.delete'>): void {
+  if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
+}
+
+function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= atMs
+}
+
+/** NaN if the value is not a safe integer in decimal. */
+function counterOf({ value }: KeyValue): number {
+  const text = String.fromCharCode(...value.subarray(0, 20))
+  return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN
+}
+
+function checkVersion(key: string, version: number | undefined, expected: number | 'absent'): void {
+  if (expected === (version ?? 'absent')) return
+  const words = `expected ${describeVersion(expected)}, but it is ${describeVersion(version ?? 'absent')}`
+  throw conflict(key, version, expected === 'absent' ? 0 : expected, words)
+}
+
+function conflict(key: string, version: number | undefined, expected: number, words: string): SkeinError {
+  const current = version === undefined ? undefined : { id: key, version }
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', `key ${key}: ${words}; read it again`, { expected, current })
+}
+
+function describeVersion(version: number | 'absent'): string {
+  return version === 'absent' ? 'absent' : `version ${version}`
+}
+
+function refuseOver(what: string, size: number, limit: number): void {
+  if (size > limit) throw new SkeinError('ERR_SKEIN_TOO_LARGE', `${what}: ${size} bytes, at most ${limit}`, { what, size, limit })
+}

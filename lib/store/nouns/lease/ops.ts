@@ -1,0 +1,110 @@
+/** Applies operations on leases and claims. The command that frees a name also grants it to the next claim. Pure. */
+import { SkeinError } from '../../../base/errors.js'
+import { type Claim, type Lease, type LeaseOp, leaseId } from '../../../model/lease.js'
+import { levelOf } from '../../../model/level.js'
+import type { Draft } from '../../draft.js'
+import { fenceOf, raisedFenceBase } from '../../fences.js'
+import { closeSchedules, recordGrant, recordRelease, reserveDuty } from './run-ops.js'
+
+/** Limits for the whole cluster. The leader keeps a timer for each lease, and one answer lists all claims. */
+export const rowsMax = { lease: 20_000, claim: 20_000 }
+
+type OpOf<Name extends LeaseOp['op']> = Extract<LeaseOp, { op: Name }>
+
+/** @throws {SkeinError} ERR_SKEIN_SESSION_INVALID */
+export function leaseOf(draft: Draft, id: string): Lease {
+  const lease = draft.tables.leases.lease(id)
+  if (lease === undefined) throw leaseEnded()
+  return lease
+}
+
+export function leaseEnded(): SkeinError {
+  return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
+}
+
+export function openLease(draft: Draft, { nonce, node, epoch, address, ttlMs, wallMs }: OpOf<'lease.open'>): void {
+  // The directory's lock allows one process per node, so the earlier process is gone.
+  for (const old of draft.tables.leases.ofNode(node)) if (old.epoch < epoch) endLease(draft, { lease: old.id, wallMs })
+  refuseWhenFull(draft, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
+  const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
+  draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase } })
+}
+
+export function endLease(draft: Draft, { lease, wallMs }: Omit<OpOf<'lease.end'>, 'op'>): void {
+  const claims = [...draft.tables.leases.claimsOfLease(lease)]
+  draft.write({ kind: 'lease', key: lease, record: undefined })
+  for (const { key } of draft.tables.keyLifetimes.ofLease(lease)) draft.write({ kind: 'kv', key, record: undefined })
+  for (const claim of claims) {
+    draft.write({ kind: 'claim', key: claim.ticket, record: undefined })
+    recordRelease(draft, claim, 'lost', wallMs)
+  }
+  for (const { name } of claims) grantNext(draft, name, wallMs)
+}
+
+export function askClaim(draft: Draft, { ticket, lease, name, kind, timetable, ifFree, wallMs }: OpOf<'claim.ask'>): void {
+  const { leases } = draft.tables
+  const { node } = leaseOf(draft, lease)
+  if (leases.claim(ticket) !== undefined) return
+  const [holder] = leases.queue(name)
+  if (holder !== undefined && holder.kind !== kind) {
+    const words = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: holder.kind, name })
+  }
+  if (holder !== undefined && ifFree) {
+    const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held' })
+  }
+  refuseWhenFull(draft, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
+  const claim = { ticket, lease, name, kind, node, version: draft.version, sinceMs: wallMs, ...(timetable && { timetable }) }
+  if (kind !== 'lock') reserveDuty(draft, claim)
+  draft.write({ kind: 'claim', key: ticket, record: claim })
+  grantNext(draft, name, wallMs)
+}
+
+/** Dropping a missing claim succeeds. */
+export function dropClaim(draft: Draft, { ticket, wallMs }: OpOf<'claim.drop'>): void {
+  const claim = draft.tables.leases.claim(ticket)
+  if (claim === undefined) return
+  draft.write({ kind: 'claim', key: ticket, record: undefined })
+  recordRelease(draft, claim, claim.kind === 'schedule' ? 'lost' : 'stopped', wallMs)
+  grantNext(draft, claim.name, wallMs)
+}
+
+/** The lost managers may have granted fences and started runs that are missing from the surviving log. */
+export function recoverLeases(draft: Draft): void {
+  const { counters, cluster } = draft.tables
+  if (levelOf(cluster) < 3) return
+  draft.write({
+    kind: 'counters',
+    key: '',
+    record: { ...counters, fenceBase: raisedFenceBase(counters.fenceBase, draft.wallMs) },
+  })
+  closeSchedules(draft)
+}
+
+function grantNext(draft: Draft, name: string, wallMs: number): void {
+  for (const claim of nextHolders(draft, name)) {
+    const granted = { ...claim, fence: fenceOf(draft), sinceMs: wallMs }
+    draft.write({ kind: 'claim', key: claim.ticket, record: granted })
+    if (claim.kind !== 'lock') recordGrant(draft, granted)
+  }
+}
+
+function nextHolders({ tables: { leases } }: Draft, name: string): readonly Claim[] {
+  const [first] = leases.queue(name)
+  if (first === undefined) return []
+  // One process may call `onLeader` several times, and all of that work runs together.
+  if (first.kind === 'leader')
+    return [...leases.queue(name)].filter(({ node, fence }) => node === first.node && fence === undefined)
+  if (first.fence !== undefined) return []
+  if (first.kind === 'lock') return [first]
+  const load = ({ node, kind }: Claim): number => leases.load(node, kind)
+  return [[...leases.queue(name)].reduce((best, claim) => (load(claim) < load(best) ? claim : best))]
+}
+
+function refuseWhenFull(draft: Draft, kind: keyof typeof rowsMax, asker: string, remedy: string): void {
+  const limit = rowsMax[kind]
+  if (draft.tables.leases.count(kind) < limit) return
+  const words = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${kind}s`, size: limit + 1, limit })
+}

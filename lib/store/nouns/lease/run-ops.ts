@@ -1,0 +1,118 @@
+/** Keeps the history of duties, and lets each time of a schedule start once. Pure. */
+import { assert } from '../../../base/assert.js'
+import { SkeinError } from '../../../base/errors.js'
+import type { Claim, DutyRecord, LeaseOp, Run } from '../../../model/lease.js'
+import { mayStart, withSpan } from '../../../model/schedule-history.js'
+import type { Draft } from '../../draft.js'
+import { fenceOf } from '../../fences.js'
+
+/** One answer lists all duties with their runs, and must fit in a message. */
+export const dutiesMax = 1_000
+export const runsKept = 20
+
+/** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
+export function reserveDuty(draft: Draft, { name, kind, sinceMs }: Claim): void {
+  const { leases } = draft.tables
+  const known = leases.duty(name)
+  if (known?.kind === kind) return
+  if (known === undefined && leases.count('duty') >= dutiesMax) forgetIdleDuty(draft, `${kind} ${name}`)
+  write(draft, { name, kind, sinceMs, runs: [], started: known?.started ?? [] })
+}
+
+/** The grant starts a run, except for a schedule, whose holder starts each run separately. */
+export function recordGrant(draft: Draft, claim: Claim): void {
+  const [duty, { timetable, sinceMs }] = [dutyOf(draft, claim), claim]
+  if (timetable === undefined) {
+    write(draft, withRun(duty, newRun(draft, claim, sinceMs)))
+    return
+  }
+  const isSame = timetable.expression === duty.timetable?.expression && timetable.timezone === duty.timetable.timezone
+  write(draft, { ...duty, timetable, sinceMs: isSame ? Math.min(duty.sinceMs, sinceMs) : sinceMs })
+}
+
+export function recordRelease(draft: Draft, claim: Claim, outcome: 'lost' | 'stopped', endedMs: number): void {
+  if (claim.kind !== 'lock' && claim.fence !== undefined) finish(draft, claim, () => true, { outcome, endedMs })
+}
+
+export function startRun(draft: Draft, { ticket, forMs, wallMs }: Extract<LeaseOp, { op: 'run.start' }>): void {
+  const claim = draft.tables.leases.claim(ticket)
+  if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+  const duty = dutyOf(draft, claim)
+  if (!mayStart(duty, forMs)) return
+  const started = withSpan(duty.started, { fromMs: forMs, toMs: forMs })
+  write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
+}
+
+export function endRun(draft: Draft, { ticket, fence, error, wallMs }: Extract<LeaseOp, { op: 'run.end' }>): void {
+  const claim = draft.tables.leases.claim(ticket)
+  if (claim === undefined || claim.kind === 'lock') return
+  const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
+  finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
+}
+
+/** Extends the newest record if no run has started since. */
+export function skipTimes(draft: Draft, { ticket, fromMs, toMs, why, wallMs }: Extract<LeaseOp, { op: 'run.skip' }>): void {
+  const claim = draft.tables.leases.claim(ticket)
+  if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+  const duty = dutyOf(draft, claim)
+  const [last, ...older] = duty.skips ?? []
+  const continues = last?.why === why && last.fence > (duty.runs[0]?.fence ?? 0) && last.fromMs <= fromMs
+  const skips = continues
+    ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
+    : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
+  write(draft, { ...duty, skips: skips.slice(0, runsKept) })
+}
+
+export function succeedLate(draft: Draft, { name, ticket, fence, wallMs }: Extract<LeaseOp, { op: 'run.succeed' }>): void {
+  const duty = draft.tables.leases.duty(name)
+  if (duty?.kind !== 'schedule') return
+  const isMeant = (run: Run): boolean => run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
+  write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
+}
+
+/** Counts every time up to now as started. */
+export function closeSchedules(draft: Draft): void {
+  for (const duty of draft.tables.leases.duties()) {
+    if (duty.kind === 'schedule') write(draft, { ...duty, started: withSpan(duty.started, { fromMs: 0, toMs: draft.wallMs }) })
+  }
+}
+
+function forgetIdleDuty(draft: Draft, asker: string): void {
+  const { leases } = draft.tables
+  const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
+  const isIdle = ({ name }: DutyRecord): boolean => {
+    const [holder] = leases.queue(name)
+    return holder === undefined
+  }
+  const [oldest] = [...leases.duties()].filter(isIdle).sort((a, b) => lastMs(a) - lastMs(b))
+  if (oldest !== undefined) {
+    draft.write({ kind: 'duty', key: oldest.name, record: undefined })
+    return
+  }
+  const words = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
+}
+
+function finish(draft: Draft, claim: Claim, matches: (run: Run) => boolean, end: Partial<Run>): void {
+  const duty = dutyOf(draft, claim)
+  const isEnding = (run: Run): boolean => run.ticket === claim.ticket && run.outcome === 'running' && matches(run)
+  write(draft, { ...duty, runs: duty.runs.map((run) => (isEnding(run) ? { ...run, ...end } : run)) })
+}
+
+function newRun(draft: Draft, { ticket, node }: Claim, startedMs: number): Run {
+  return { ticket, node, fence: fenceOf(draft), startedMs, outcome: 'running' }
+}
+
+function withRun(duty: DutyRecord, run: Run): DutyRecord {
+  return { ...duty, runs: [run, ...duty.runs].slice(0, runsKept) }
+}
+
+function dutyOf(draft: Draft, { name }: Claim): DutyRecord {
+  const duty = draft.tables.leases.duty(name)
+  assert(duty !== undefined, 'a claimed duty has a record')
+  return duty
+}
+
+function write(draft: Draft, record: DutyRecord): void {
+  draft.write({ kind: 'duty', key: record.name, record })
+}

@@ -1,0 +1,93 @@
+/** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
+import type { Checkpoint, Machine, MachineCommand } from '../../../model/machine.js'
+import { SortedTable } from '../../sorted-table.js'
+
+/** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
+export type Page = readonly MachineCommand[]
+
+export type MachineRow =
+  /** Key: the name. */
+  | { readonly kind: 'machine'; readonly key: string; readonly record: Machine | undefined }
+  /** Key: `pieceKey`. */
+  | { readonly kind: 'piece'; readonly key: string; readonly record: Uint8Array | undefined }
+  /** Key: `pageKey`. */
+  | { readonly kind: 'page'; readonly key: string; readonly record: Page | undefined }
+
+export type MachineView = Omit<MachineTables, 'write' | 'takeChanged'>
+
+export function pieceKey(name: string, checkpoint: string, number: number): string {
+  return `${name}/${checkpoint}/${number}`
+}
+
+export function pageKey(name: string, number: number): string {
+  return `${name}/${number}`
+}
+
+export class MachineTables {
+  readonly #machines = new SortedTable<Machine>()
+  readonly #pieces = new Map<string, Uint8Array>()
+  readonly #pages = new Map<string, Page>()
+  #isChanged = false
+
+  count(kind: MachineRow['kind']): number {
+    return this.#tableOf(kind).size
+  }
+  get(name: string): Machine | undefined {
+    return this.#machines.get(name)
+  }
+  all(): Iterable<Machine> {
+    return this.#machines.values()
+  }
+  page(name: string, number: number): Page {
+    return this.#pages.get(pageKey(name, number)) ?? []
+  }
+  pieces(name: string, { id, pieces }: Checkpoint): readonly Uint8Array[] {
+    return Array.from({ length: pieces }, (_, number) => this.#pieces.get(pieceKey(name, id, number)) as Uint8Array)
+  }
+
+  /** The commands of the tail after a log index, in order. Valid until the tables change. */
+  *commandsAfter({ name, firstPage, endPage }: Machine, index: number): Generator<MachineCommand> {
+    let [low, high] = [firstPage, endPage]
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2)
+      if ((this.page(name, middle).at(-1)?.index ?? 0) > index) high = middle
+      else low = middle + 1
+    }
+    for (let number = low; number < endPage; number++)
+      for (const command of this.page(name, number)) if (command.index > index) yield command
+  }
+
+  /** True if a row was written since the last call. */
+  takeChanged(): boolean {
+    const isChanged = this.#isChanged
+    this.#isChanged = false
+    return isChanged
+  }
+
+  read(kind: MachineRow['kind'], key: string): MachineRow {
+    return { kind, key, record: this.#tableOf(kind).get(key) } as MachineRow
+  }
+
+  write(row: MachineRow): void {
+    this.#isChanged = true
+    if (row.record === undefined) this.#tableOf(row.kind).delete(row.key)
+    else if (row.kind === 'machine') this.#machines.set(row.key, row.record)
+    else if (row.kind === 'piece') this.#pieces.set(row.key, row.record)
+    else this.#pages.set(row.key, row.record)
+  }
+
+  /** Each record, followed by the rows that it refers to. */
+  *rows(): Generator<MachineRow> {
+    for (const record of this.all()) {
+      const { name, checkpoint, pending, firstPage, endPage } = record
+      yield { kind: 'machine', key: name, record }
+      for (const { id, pieces } of [checkpoint, pending].filter((each) => each !== undefined))
+        for (let number = 0; number < pieces; number++) yield this.read('piece', pieceKey(name, id, number))
+      for (let number = firstPage; number < endPage; number++) yield this.read('page', pageKey(name, number))
+    }
+  }
+
+  #tableOf(kind: MachineRow['kind']) {
+    return kind === 'machine' ? this.#machines : kind === 'piece' ? this.#pieces : this.#pages
+  }
+}

@@ -1,0 +1,65 @@
+/** From level 2 on, the leader resolves service specs before it writes them to the log. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { refuseCycle } from '../../../model/check-order.js'
+import type { Op } from '../../../model/command.js'
+import { levelOf } from '../../../model/level.js'
+import { resolveServiceSpec } from '../../../model/resolve-service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { packSpec } from '../../row-codec.js'
+import type { View } from '../../view.js'
+import { changedSince, idsIn, makesSameTasks, renamed } from './ops.js'
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+/**
+ * Releases may validate a spec differently or use different defaults. The leader therefore decides once for all replicas.
+ * @throws {SkeinError} why an operation is refused
+ */
+export function decide(view: View, ops: readonly Op[]): readonly Op[] {
+  if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
+  return ops.flatMap((op) => {
+    if (op.op === 'service.create' || op.op === 'service.update') refuseCycle(op.spec, (name) => view.serviceByName(name)?.spec)
+    if (op.op === 'service.create') return decideCreate(view, op)
+    return op.op === 'service.update' ? decideUpdate(view, op) : op
+  })
+}
+
+function decideCreate(view: View, { id, spec: given }: OpOf<'service.create'>): Op {
+  const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
+  return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
+}
+
+function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
+  const { id, spec: given, ifVersion, rollback } = op
+  const was = view.service(id)
+  if (was === undefined) return [op] // apply reports the missing service
+  if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+  const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
+  if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+  if (rollback !== undefined)
+    return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
+  if (isDeepStrictEqual(spec, was.spec)) return []
+  // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
+  const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
+  return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec }]
+}
+
+/** Ignores the variables, which the caller has already compared. */
+function makesSameTasksToday(view: View, was: Service, resolved: ResolvedServiceSpec): boolean {
+  const old = resolvedToday(view, was)
+  return old !== undefined && makesSameTasks(withoutEnv(old), withoutEnv(resolved))
+}
+
+function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
+  return { ...resolved, task: { ...resolved.task, env: {} } }
+}
+
+/** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
+function resolvedToday(view: View, { id, spec, specVersion }: Service): ResolvedServiceSpec | undefined {
+  try {
+    return resolveServiceSpec({ ...spec, task: { ...spec.task, env: {} } }, idsIn(view)).resolved
+  } catch {
+    return view.spec(id, specVersion) // the spec was valid when stored, but this release refuses it
+  }
+}

@@ -1,0 +1,217 @@
+/** Applies operations on services. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../base/errors.js'
+import type { Op } from '../../../model/command.js'
+import { remembered } from '../../../model/ensure.js'
+import { secretsOfRoutes } from '../../../model/http-route.js'
+import type { PayloadKind } from '../../../model/payload.js'
+import { type IdFinder, resolveServiceSpec } from '../../../model/resolve-service.js'
+import type { RollbackCause } from '../../../model/rollout.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
+import { rank } from '../../../model/task.js'
+import type { Draft } from '../../draft.js'
+import { unpackSpec } from '../../row-codec.js'
+import { specKey } from '../../rows.js'
+import type { View } from '../../view.js'
+import { claimPorts } from './published-ports.js'
+import { withRollout } from './rollout-ops.js'
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+export function createService(draft: Draft, { id, spec: given }: OpOf<'service.create'>): void {
+  const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+  addService(draft, id, spec, resolved)
+}
+
+function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+  // A removed service's id is taken for as long as its tasks remain.
+  if (draft.tables.service(id) !== undefined || draft.tables.taskCountOfService(id) > 0) {
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service id ${id} exists already`, { kind: 'service', name: id })
+  }
+  if (draft.tables.serviceByName(spec.name) !== undefined) {
+    const words = `service ${spec.name} exists already; update it, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: spec.name })
+  }
+  const record: Service = {
+    id,
+    spec,
+    previous: undefined,
+    specVersion: 1,
+    createdAtMs: draft.atMs,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+    restartedVersion: undefined,
+    ensured: undefined,
+    scheduledAtMs: undefined,
+    preDeployedVersion: undefined,
+  }
+  draft.write({ kind: 'service', key: id, record })
+  draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
+}
+
+/** The leader has validated the spec (see `decide`). This function checks only what depends on the tables. */
+export function writeService(draft: Draft, op: OpOf<'service.write'>): void {
+  const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
+  const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
+  refuseMissing(draft, resolved)
+  if (version === undefined) {
+    addService(draft, id, spec, resolved)
+    return
+  }
+  const was = serviceOf(draft, id)
+  if (version !== was.version) throw changedSince(was, version)
+  replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback)
+}
+
+/** A secret, config or network may have been removed since the leader resolved the spec. */
+function refuseMissing({ tables }: Draft, { routes, task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
+  const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none any more; create it before the service that uses it`, {
+      kind,
+      ref,
+    })
+  for (const { id, target } of secrets) if (tables.secret(id) === undefined) throw missing('secret', target)
+  for (const name of secretsOfRoutes(routes)) if (tables.secretByName(name) === undefined) throw missing('secret', name)
+  for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
+  for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
+}
+
+/** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
+export function updateService(draft: Draft, { id, spec: given, ifVersion, rollback }: OpOf<'service.update'>): void {
+  const was = serviceOf(draft, id)
+  if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+  const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+  if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+  if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
+  const old = draft.tables.spec(id, was.specVersion)
+  const isSame = rollback === undefined && old !== undefined && makesSameTasks(old, resolved)
+  replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
+}
+
+function replaceSpec(
+  draft: Draft,
+  was: Service,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+  specVersion: number,
+  rollback: RollbackCause | undefined,
+): void {
+  const { id } = was
+  const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
+  const record: Service = {
+    ...was,
+    ...same,
+    spec,
+    previous: was.spec,
+    specVersion,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+  }
+  draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback) })
+  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
+  forgetSpecsOf(draft, was)
+}
+
+/** A version that keeps the tasks of the last gets no report of its own about the image's VOLUME. */
+function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service, 'imageVolumesVersion'> {
+  return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
+}
+
+/** The same spec under a new version: attempts count per version, and tasks below `restartedVersion` are replaced. */
+export function restartService(draft: Draft, { id, tasks }: OpOf<'service.restart'>): void {
+  const was = serviceOf(draft, id)
+  const specVersion = was.specVersion + 1
+  const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
+  const record: Service = {
+    ...was,
+    ...inheritedImageVolumes(was, specVersion),
+    specVersion,
+    restartedVersion,
+    updatedAtMs: draft.atMs,
+    version: draft.version,
+  }
+  const resolved = draft.tables.spec(id, was.specVersion)
+  draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
+  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
+  forgetSpecsOf(draft, was)
+}
+
+/** The service keeps its version, because its spec does not change. */
+export function noteEnsured(draft: Draft, { name, ensured }: OpOf<'service.ensured'>): void {
+  const was = serviceOf(draft, draft.tables.serviceByName(name)?.id ?? name)
+  draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
+}
+
+export function removeService(draft: Draft, { id }: OpOf<'service.remove'>): void {
+  retireService(draft, { id })
+  for (const task of [...draft.tables.tasksOfService(id)]) {
+    if (rank(task.desired) >= rank('remove')) continue
+    draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
+  }
+}
+
+export function retireService(draft: Draft, { id }: { readonly id: string }): void {
+  const was = serviceOf(draft, id)
+  draft.write({ kind: 'service', key: id, record: undefined })
+  forgetSpecsOf(draft, was)
+  forgetSlotsIfUnused(draft, id)
+}
+
+/** Deletes the specs that only this outdated record referred to. */
+function forgetSpecsOf(draft: Draft, was: Service): void {
+  for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
+}
+
+/** A spec version is kept while it is the service's current version, a rollback may restore it, or a task refers to it. */
+export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: number): void {
+  const { tables } = draft
+  if (tables.service(service)?.specVersion === specVersion || tables.taskCountOfSpec(service, specVersion) > 0) return
+  if (tables.service(service)?.kept?.some((kept) => kept.specVersion === specVersion)) return
+  if (tables.spec(service, specVersion) === undefined) return
+  draft.write({ kind: 'spec', key: specKey(service, specVersion), record: undefined })
+}
+
+/** The generations of slots are kept until service and tasks are gone. */
+export function forgetSlotsIfUnused(draft: Draft, service: string): void {
+  const { tables } = draft
+  if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return
+  draft.forgetSlots(service)
+}
+
+function serviceOf(draft: Draft, id: string): Service {
+  const service = draft.tables.service(id)
+  if (service !== undefined) return service
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${id}: there is none; see the list of services`, {
+    kind: 'service',
+    ref: id,
+  })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND if a spec names a missing secret, config or network */
+export function idsIn(tables: Pick<View, 'networkByName' | 'secretByName' | 'configByName'>): IdFinder {
+  const finders = {
+    network: (name: string) => tables.networkByName(name),
+    secret: (name: string) => tables.secretByName(name),
+    config: (name: string) => tables.configByName(name),
+  }
+  return (kind, name) => {
+    const found = finders[kind](name)
+    if (found !== undefined) return found.id
+    const words = `${kind} ${name}: there is none; create it before the service that uses it`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: name })
+  }
+}
+
+export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
+  const words = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id, version } })
+}
+
+export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename' })
+}
+
+export function makesSameTasks(a: ResolvedServiceSpec, b: ResolvedServiceSpec): boolean {
+  return isDeepStrictEqual([a.task, a.placement, a.restart], [b.task, b.placement, b.restart])
+}

@@ -1,0 +1,125 @@
+/** Applies operations on rollouts and drains, and keeps the earlier versions of a service. Pure. */
+import { isDeepStrictEqual } from 'node:util'
+import { SkeinError } from '../../../base/errors.js'
+import type { Op } from '../../../model/command.js'
+import { ensuredAfterRollback } from '../../../model/ensure.js'
+import { levelOf } from '../../../model/level.js'
+import {
+  isUnderWay,
+  type KeptVersion,
+  keptVersionsMax,
+  lastGood,
+  type RollbackCause,
+  type Rollout,
+  stoppedNamesMax,
+} from '../../../model/rollout.js'
+import { hasRollouts } from '../../../model/rollout-policy.js'
+import type { Service } from '../../../model/service.js'
+import type { Draft } from '../../draft.js'
+import { specKey } from '../../rows.js'
+import { verdictOnReplaced } from './version-verdict.js'
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+/** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
+export function withRollout(draft: Draft, was: Service, next: Service, cause?: RollbackCause): Service {
+  const { tables, atMs } = draft
+  if (levelOf(tables.cluster) < 3 || !hasRollouts(next.spec)) return next
+  const { specVersion } = next
+  if (specVersion === was.specVersion)
+    return isDeepStrictEqual(was.spec.mode, next.spec.mode) ? next : { ...next, scaledVersion: specVersion }
+
+  const replaced = tables.spec(was.id, was.specVersion)
+  draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
+  const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
+  const kept = newestVersions([
+    ...(was.kept ?? []),
+    { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0 },
+  ])
+  const counts = { done: 0, total: 0, failed: [], failedAgain: [] }
+  const rollout: Rollout = { specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' }
+  if (cause === undefined) return { ...next, kept, rollout }
+  return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
+}
+
+function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: RollbackCause): Partial<Service> {
+  const policy = was.spec.rollback
+  const rollback = { from: was.rollout?.specVersion ?? was.specVersion, ...cause, ...(policy && { policy }) }
+  return {
+    rollout: { ...rollout, phase: 'rolling-back', rollback, ...(failedTask !== undefined && { failedTask }) },
+    // After a failed restart of all tasks, the tasks that were not reached yet must stay.
+    restartedVersion: was.kept?.find(({ specVersion }) => specVersion === cause.to)?.restartedVersion || undefined,
+  }
+}
+
+function newestVersions(versions: readonly KeptVersion[]): readonly KeptVersion[] {
+  const good = lastGood(versions)
+  return versions.filter((version, index) => version === good || index >= versions.length - keptVersionsMax)
+}
+
+export function markProved(draft: Draft, { id, specVersion }: OpOf<'service.proved'>): void {
+  const was = draft.tables.service(id)
+  if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
+}
+
+/** Skips a step of a rollout that was paused or superseded after the step was planned. */
+export function stepRollout(draft: Draft, { id, step }: OpOf<'rollout.step'>): void {
+  const service = draft.tables.service(id)
+  if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
+  const was = withoutDeadline(service.rollout)
+  const known = new Set(was.failed)
+  writeRollout(draft, service, {
+    ...was,
+    ...step,
+    phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
+    failed: [...new Set([...known, ...step.failed])],
+    failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
+  })
+}
+
+/** Pausing a paused rollout and resuming a running rollout change nothing. */
+export function steerRollout(draft: Draft, { id, action }: OpOf<'rollout.steer'>): void {
+  const service = draft.tables.service(id)
+  if (service === undefined) return
+  const { rollout } = service
+  if (action === 'dismiss') {
+    if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
+    return
+  }
+  if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
+    const words = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
+  }
+  const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
+  if (action === 'pause' && isUnderWay(rollout))
+    writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
+  if (action === 'resume' && !isUnderWay(rollout)) {
+    const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
+    // The failures that caused the pause would cause it again at once.
+    writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
+  }
+}
+
+function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rest }: Rollout): Rollout {
+  return rest
+}
+
+/** Keeps the service's version, so that the progress of a rollout never conflicts with an operator's update. */
+function writeRollout(draft: Draft, service: Service, rollout: Rollout): void {
+  draft.write({ kind: 'service', key: service.id, record: { ...service, rollout } })
+}
+
+export function beginDrain(draft: Draft, { id, timeoutMs, isHolding }: OpOf<'node.drain'>): void {
+  const node = draft.tables.node(id)
+  if (node?.availability !== 'drain') return
+  const drain = { untilMs: draft.atMs + timeoutMs, isHolding, isExpired: false, stopped: node.drain?.stopped ?? [] }
+  draft.write({ kind: 'node', key: id, record: { ...node, drain } })
+}
+
+/** Skips a drain that was ended or given more time after the operation was planned. */
+export function recordDrained(draft: Draft, { id, untilMs, stopped: more, isExpired }: OpOf<'node.drained'>): void {
+  const node = draft.tables.node(id)
+  if (node?.drain?.untilMs !== untilMs) return
+  const stopped = [...new Set([...node.drain.stopped, ...more])].slice(0, stoppedNamesMax)
+  draft.write({ kind: 'node', key: id, record: { ...node, drain: { ...node.drain, isExpired, stopped } } })
+}

@@ -1,0 +1,145 @@
+/** Applies operations on tasks. Missing tasks are skipped, because a task may be deleted between planning and commit. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { Op, TaskObservation } from '../../../model/command.js'
+import { changesHealth } from '../../../model/health.js'
+import { levelOf } from '../../../model/level.js'
+import { replicasMax } from '../../../model/resolve-service.js'
+import { canAdvance, isTerminal, rank, type Task, waitingMessage } from '../../../model/task.js'
+import { dataWords } from '../../../model/volume.js'
+import type { Draft } from '../../draft.js'
+import { slotKey } from '../../rows.js'
+import { forgetSlotsIfUnused, forgetSpecIfUnused } from '../service/ops.js'
+import { claimVolumes, settleVolumes } from '../volume/ops.js'
+import { homesOfTask } from '../volume/queries.js'
+
+type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+
+export function createTasks(draft: Draft, op: OpOf<'tasks.create'>): void {
+  const { service, specVersion, slotFrom, slotTo, desired, startAfterMs } = op
+  if (!Number.isInteger(slotFrom) || !Number.isInteger(slotTo) || slotFrom < 1 || slotTo < slotFrom || slotTo > replicasMax) {
+    throw badOption('slotFrom', `slots ${slotFrom}..${slotTo}: expected a range within 1..${replicasMax}`, slotFrom)
+  }
+  if (desired !== 'ready' && desired !== 'running') {
+    throw badOption('desired', `desired ${desired}: expected ready or running for a new task`, desired)
+  }
+  if (draft.tables.service(service) === undefined) {
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${service}: was removed`, { kind: 'service', ref: service })
+  }
+  if (draft.tables.spec(service, specVersion) === undefined) {
+    const current = draft.tables.service(service)?.specVersion
+    const words = `service ${service}: spec version ${specVersion} is no longer kept, now at ${current}; plan again`
+    throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: specVersion, current })
+  }
+  let { nextHandle } = draft.tables.counters
+  for (let slot = slotFrom; slot <= slotTo; slot++) {
+    const generation = draft.tables.lastGeneration(service, slot) + 1
+    const handle = nextHandle++
+    const record: Task = {
+      handle,
+      service,
+      slot,
+      generation,
+      specVersion,
+      node: undefined,
+      desired,
+      observed: 'pending',
+      message: waitingMessage,
+      exitCode: undefined,
+      startAfterMs,
+      createdAtMs: draft.atMs,
+      observedAtMs: draft.atMs,
+      version: draft.version,
+      pinnedNode: op.pinnedNode,
+    }
+    draft.write({ kind: 'slot', key: slotKey(service, slot), record: generation })
+    draft.write({ kind: 'task', key: handle, record })
+  }
+  draft.write({ kind: 'counters', key: '', record: { ...draft.tables.counters, nextHandle } })
+}
+
+/** Checks each node again, because it may have been removed or drained since the plan was made. */
+export function assignTasks(draft: Draft, { tasks, nodes }: OpOf<'tasks.assign'>): void {
+  if (tasks.length !== nodes.length) {
+    throw badOption('nodes', `assign: expected one node for each of ${tasks.length} tasks, got ${nodes.length}`, nodes.length)
+  }
+  for (const [index, handle] of tasks.entries()) {
+    const task = draft.tables.task(handle)
+    const node = draft.tables.node(nodes[index] as string)
+    if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
+    if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
+    const [home] = homesOfTask(draft.tables, task)
+    if (!claimVolumes(draft, task, node)) continue
+    const message = `placed on ${node.name}${home === undefined ? '' : `, which has the ${dataWords(home.volume)}`}`
+    observed(draft, task, { state: 'assigned', message }, node.id)
+  }
+}
+
+export function desireTasks(draft: Draft, { tasks, desired }: OpOf<'tasks.desire'>): void {
+  for (const handle of tasks) {
+    const task = draft.tables.task(handle)
+    if (task === undefined || rank(desired) <= rank(task.desired)) continue
+    const record: Task = { ...task, desired, version: draft.version }
+    // On Node 20, a spread with a further key would give every record a hidden class of its own.
+    const isTimed = desired === 'shutdown' && isBeingRelieved(draft, task)
+    draft.write({ kind: 'task', key: handle, record: isTimed ? Object.assign({}, record, { stopAtMs: draft.atMs }) : record })
+  }
+}
+
+/** The other task of an exchange waits for this task to end. That wait must count from the stop, not from its own creation. */
+function isBeingRelieved({ tables }: Draft, task: Task): boolean {
+  if (levelOf(tables.cluster) < 3 || isTerminal(task.observed)) return false
+  return [...tables.tasksOfSlot(task.service, task.slot)].some((other) => other !== task && !isTerminal(other.observed))
+}
+
+export function observeTasks(draft: Draft, { updates }: OpOf<'tasks.observe'>): void {
+  for (const update of updates) {
+    if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
+    const task = draft.tables.task(update.task)
+    if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
+      // `observedAtMs` stays the time since which the task runs.
+      draft.write({ kind: 'task', key: task.handle, record: { ...task, message: update.message, version: draft.version } })
+    }
+    if (task === undefined || !canAdvance(task.observed, update.state)) continue
+    // A task without a node can only move to a terminal state.
+    if (task.node === undefined && !isTerminal(update.state)) continue
+    observed(draft, task, update)
+  }
+}
+
+export function recordProgress(draft: Draft, { tasks, message }: OpOf<'tasks.progress'>): void {
+  for (const handle of tasks) {
+    const task = draft.tables.task(handle)
+    if (task?.observed === 'preparing') observed(draft, task, { state: 'preparing', message })
+  }
+}
+
+export function removeTasks(draft: Draft, { tasks }: OpOf<'tasks.remove'>): void {
+  const services = new Set<string>()
+  for (const handle of tasks) {
+    const task = draft.tables.task(handle)
+    if (task === undefined) continue
+    draft.write({ kind: 'task', key: handle, record: undefined })
+    forgetSpecIfUnused(draft, task.service, task.specVersion)
+    services.add(task.service)
+  }
+  for (const service of services) forgetSlotsIfUnused(draft, service)
+}
+
+function observed(draft: Draft, task: Task, { state, message, exitCode }: Omit<TaskObservation, 'task'>, node = task.node): void {
+  const record: Task = {
+    ...task,
+    node,
+    observed: state,
+    message,
+    exitCode: exitCode ?? task.exitCode,
+    observedAtMs: draft.atMs,
+    version: draft.version,
+  }
+  draft.write({ kind: 'task', key: task.handle, record })
+  if (draft.tables.hasVolumes) settleVolumes(draft, record)
+}
+
+function badOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got })
+}
