@@ -1,6 +1,7 @@
 /** Works out from one reading of the tasks what remains until a goal is reached. Pure. */
 
 import { SkeinError } from '../../base/errors.js'
+import { testMonitorMs } from '../../base/test-settings.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { Progress, TaskRest } from '../../contract/watch.js'
@@ -10,7 +11,7 @@ import { isTerminal, notReplacedWords, rank } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 
 /** The default trial period: a new task counts as successful once it has run this long. */
-export const trialMs = defaultMonitorMs
+export const trialMs = testMonitorMs ?? defaultMonitorMs
 
 export interface Outlook {
   readonly progress: Progress

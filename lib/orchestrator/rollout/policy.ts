@@ -1,4 +1,5 @@
 /** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
+import { testMonitorMs } from '../../base/test-settings.js'
 import { healthDeadlineMs, reportedDeadlineMs } from '../../model/health.js'
 import { claimsOfTask } from '../../model/port.js'
 import { defaultMonitorMs, lastGood } from '../../model/rollout.js'
@@ -35,7 +36,7 @@ export function policyOf(
     delayMs: own.delayMs ?? 0,
     order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
     onFailure: own.onFailure ?? (rollback === undefined ? 'rollback' : 'pause'),
-    monitorMs: own.monitorMs ?? update.monitorMs ?? defaultMonitorMs,
+    monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
     maxFailureRatio: own.maxFailureRatio ?? 0,
     progressDeadlineMs: givenDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
     isDeadlineGiven: givenDeadlineMs !== undefined,
