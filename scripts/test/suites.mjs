@@ -15,7 +15,6 @@ const waiting = [
   'drill/drill',
   'drivers/',
   'examples/',
-  'overlay/namespaces',
   'overlay/datagram/',
   'overlay/transport/',
   'peer/membership/live-membership',
@@ -74,18 +73,14 @@ const simulations = [
 
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
-  'examples/voting-app',
   'system/images',
   'system/builds',
   'system/image-pins',
   'system/container-host',
   'system/names-containers',
-  'system/rollouts',
-  'overlay/namespaces',
   'cluster/founding',
   'cluster/security',
   'cluster/network-faults',
-  'chaos/chaos',
   'cluster/demo',
   'cluster/suspended',
   'cluster/nat',

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { type Cluster, connect, type KeyChange, type Peer, type PeerEvents } from '../../lib/index.js'
-import { eventually, startPeer } from '../cluster/support.js'
+import { eventually, startPeer } from './support.js'
 
 const timing = { tickMs: 100, electionTicks: 20 }
 const m1 = await startPeer(t, { name: 'm1', timing })

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { eventually } from '../cluster/support.js'
 import { broken, deploy, files, good, peer, services, skein, stack } from './script-support.js'
+import { eventually } from './support.js'
 
 await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
   await stack('deploy', 's', { a: good, b: good })

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type HealthCheck, processDriver, type Task } from '../../lib/index.js'
-import { eventually, freePorts, freshDir, startPeer } from '../cluster/support.js'
+import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)

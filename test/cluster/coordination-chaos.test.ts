@@ -1,10 +1,10 @@
 // Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
-import { eventually } from '../cluster/support.js'
 import { type App, AppProcesses } from '../coordination/app-processes.js'
 import { type Act, idleSince, violations } from '../coordination/history.js'
 import type { Commands } from '../coordination/peer-process.js'
+import { eventually } from './support.js'
 
 const leaseMs = 2_000
 const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)

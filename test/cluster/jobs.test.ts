@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { type JobEvent, processDriver } from '../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../cluster/support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const timing = { tickMs: 100, electionTicks: 20 }

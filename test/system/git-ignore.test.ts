@@ -2,8 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { silentLogger } from '../../../lib/base/logger.js'
-import { createPeer } from '../../../lib/index.js'
+import { silentLogger } from '../../lib/base/logger.js'
+import { createPeer } from '../../lib/index.js'
 
 const skip = spawnSync('git', ['--version']).error !== undefined && 'needs git'
 

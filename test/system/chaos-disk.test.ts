@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
-import { Disks, whyNoDisks } from './disk.js'
+import { Disks, whyNoDisks } from '../chaos/disk.js'
 
 const skip = whyNoDisks() ?? false
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { processDriver } from '../../lib/index.js'
-import { freshDir, startPeer } from '../cluster/support.js'
+import { freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)

@@ -8,7 +8,7 @@ import { type Client, connect, type PeerOptions } from '../../lib/index.js'
 import { type Cut, openNamespaces, resendAfter, whyNoNamespaces } from '../chaos/network.js'
 import { filterPackets, whyNoPacketFilter } from '../chaos/packet-filter.js'
 import type { Ready } from '../chaos/peer-process.js'
-import { eventually, freshDir } from './support.js'
+import { eventually, freshDir } from '../cluster/support.js'
 
 t.setTimeout(300_000)
 

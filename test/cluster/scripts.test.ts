@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { processDriver } from '../../lib/index.js'
-import { eventually, freshDir, startPeer } from '../cluster/support.js'
 import { files, good, json, peer, services, skein, stack } from './script-support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 const sleeper = (name: string, more = {}) =>
   services.create({ name, task: { command: ['sleep', '1000'] }, update: { monitorMs: 100 }, ...more }, { wait: true })

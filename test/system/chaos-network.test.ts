@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
 import t from 'tap'
-import { Namespace } from './namespace.js'
-import { openNamespaces, whyNoNamespaces } from './network.js'
-import { whyNoPacketFilter } from './packet-filter.js'
+import { Namespace } from '../chaos/namespace.js'
+import { openNamespaces, whyNoNamespaces } from '../chaos/network.js'
+import { whyNoPacketFilter } from '../chaos/packet-filter.js'
 
 /** An echo server; its port is the last thing in its address. */
 const echo = (address: string): string => {
@@ -62,7 +62,7 @@ t.test(
     inside('sh', ['-c', 'echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables || true'])
     const program = `
       import { spawn } from 'node:child_process'
-      import { openNamespaces } from ${JSON.stringify(new URL('./network.js', import.meta.url).href)}
+      import { openNamespaces } from ${JSON.stringify(new URL('../chaos/network.js', import.meta.url).href)}
       const network = await openNamespaces(2)
       const [host, port] = network.listen(0).split(':')
       const run = (peer, words) => spawn(...network.command(peer, process.execPath, ['-e', words]), { stdio: ['ignore', 'pipe', 'inherit'] })

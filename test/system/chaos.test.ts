@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { checkHistory, parseHistory } from '../../lib/sim/linearizability/index.js'
-import { readChaosArguments } from './arguments.js'
-import { faults } from './faults/index.js'
-import { type ChaosReport, isGood, runChaos, whyMissing } from './run.js'
+import { readChaosArguments } from '../chaos/arguments.js'
+import { faults } from '../chaos/faults/index.js'
+import { type ChaosReport, isGood, runChaos, whyMissing } from '../chaos/run.js'
 
 const missing = whyMissing()
 const troubleMs = 20_000

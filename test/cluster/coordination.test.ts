@@ -11,7 +11,7 @@ import { deferred } from '../../lib/base/deferred.js'
 import { runCoordinator } from '../../lib/coordination/node-cron.js'
 import { connect, inlineDriver, type Peer, restoreBackup, type Turn, writeBackup } from '../../lib/index.js'
 import { recoverRaftDir } from '../../lib/offline/raft-recovery.js'
-import { eventually, freshDir, startPeer } from '../cluster/support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(240_000)
 const timing = { tickMs: 100, electionTicks: 10 }

@@ -8,7 +8,7 @@ import { clientUrl, fetchText, leaderOf } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { connect, inlineDriver } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
-import { eventually, startPeer } from '../cluster/support.js'
+import { eventually, startPeer } from './support.js'
 
 t.setTimeout(900_000)
 const slow = { timeout: 300_000 }
