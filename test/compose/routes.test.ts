@@ -16,7 +16,7 @@ const labelled = (rule: string, ...more: string[]) => read({ deploy: { labels: [
 
 t.test('x-skein-routes has a short and a long form, and follows the generations of a secret', async (t) => {
   const { spec } = read({
-    'x-skein-routes': ['a.test/client', { host: 'b.test', port: 81, max_body: '1k', tls: { secret: 'pem' } }],
+    'x-skein-routes': ['a.test/api', { host: 'b.test', port: 81, max_body: '1k', tls: { secret: 'pem' } }],
   })
   t.same(withGenerations(spec, 'secret', new Map([['pem', 'pem-2']])).routes, [
     { host: 'a.test', path: '/api' },
