@@ -74,6 +74,7 @@ export type {
 export {
   type Assigned,
   type DockerDriverOptions,
+  type DriverAbility,
   dockerDriver,
   inlineDriver,
   type LogOptions,

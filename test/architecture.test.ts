@@ -197,6 +197,17 @@ t.test('no file imports itself through others', async (t) => {
   t.strictSame(cycles(next), [], 'no cycle; a cycle prints its path')
 })
 
+t.test('outside drivers/, only model/driver-abilities knows a driver by its name', async (t) => {
+  const naming = /(['"`])docker\1|driverStatus\??\.docker\b|\bdriver(?:\.name)? [!=]== '(?:process|inline)'/
+  const isAllowed = (path: string): boolean => path.startsWith('drivers/docker/') || path === 'model/driver-abilities.ts'
+  const found = files.flatMap((file) => {
+    const path = relative(lib, file).replaceAll('\\', '/')
+    const lines = isAllowed(path) ? [] : readFileSync(file, 'utf8').split('\n')
+    return lines.flatMap((line, at) => (naming.test(line) && !/^\s*(?:\/?\*|\/\/)/.test(line) ? `lib/${path}:${at + 1}` : []))
+  })
+  t.strictSame(found, [], 'ask `abilitiesOf` instead')
+})
+
 t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
   t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))

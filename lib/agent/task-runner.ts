@@ -9,7 +9,9 @@ import type { Logger } from '../base/logger.js'
 import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
+import { declarationsOf } from '../drivers/declaration.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
+import { abilitiesOf, unmetNeed } from '../model/driver-abilities.js'
 import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startingMessage } from '../model/health.js'
 import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
@@ -259,6 +261,9 @@ export class TaskRunner {
     try {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
+      // Below level 5 the leader places tasks without knowing the declaration.
+      const unmet = unmetNeed(task.spec, abilitiesOf(driver.name, declarationsOf([driver])))
+      if (unmet !== undefined) return { type: 'refused', why: unmet }
       if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
       const names = this.#options.traffic?.names
       if (names !== undefined) this.#serviceVariables = await names.variablesOf(task, signal)

@@ -1,5 +1,6 @@
 import { hostname, machine, platform } from 'node:os'
 import type { AssignedTask } from '../contract/peers/session.js'
+import { isContainer } from '../model/driver-abilities.js'
 import { fillTask, fillTemplates, type TaskFacts } from '../model/task-templates.js'
 
 /** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */
@@ -13,7 +14,7 @@ export function filledSpec({ id, service, serviceName, slot, spec }: AssignedTas
     'Node.Platform.OS': platform(),
     'Task.ID': id,
     // As in Swarm, a container's task name is also the container's name.
-    'Task.Name': spec.image === undefined ? `${serviceName}.${slot}` : `${serviceName}.${slot}.${id}`,
+    'Task.Name': isContainer(spec) ? `${serviceName}.${slot}.${id}` : `${serviceName}.${slot}`,
     'Task.Slot': String(slot),
   }
   const filled = fillTask(spec, (text) => fillTemplates(text, facts))

@@ -238,7 +238,8 @@ export class Worker {
   async releaseContainers(): Promise<void> {
     this.#closing = true
     const kept = [...this.#runners.values()].filter(
-      ({ task, report, isStopping }) => !isStopping && outlivesPeer(task.spec, report.state),
+      ({ task, report, isStopping }) =>
+        !isStopping && outlivesPeer(task.spec, report.state, this.#options.drivers.abilities(task.spec.driver)),
     )
     for (const { task } of kept) this.#runners.delete(task.id)
     await Promise.all(kept.map((runner) => this.#guarded(runner.leave())))

@@ -7,20 +7,21 @@ import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader, readInteger, re
 
 export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
 
-export function deployReader(driver: string) {
+export function deployReader(driver: { readonly runsContainer: boolean }) {
   const amounts = { cpus: readCpus, memory: readMemory }
-  const pids: Reader<number> =
-    driver === 'docker' ? readInteger : (field, findings) => report(field, 'it applies to containers only', findings)
+  const pids: Reader<number> = driver.runsContainer
+    ? readInteger
+    : (field, findings) => report(field, 'it applies to containers only', findings)
   return mapOf(
     {
       mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
       replicas: readCount,
       labels: readLabels,
       restart_policy: (field, findings) =>
-        readRestart(field, driver === 'docker' ? readComposeCondition : readCondition, findings),
+        readRestart(field, driver.runsContainer ? readComposeCondition : readCondition, findings),
       placement: (field, findings) => {
         const placement = readPlacement(field, findings)
-        return driver === 'docker' ? withNodeLabels(placement, field, findings) : placement
+        return driver.runsContainer ? withNodeLabels(placement, field, findings) : placement
       },
       resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
       update_config: policyReader(choiceOf('rollback', 'pause', 'continue')),

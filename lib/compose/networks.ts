@@ -58,14 +58,19 @@ export function stackDefaultNetwork(stack: string): StackNetwork {
 }
 
 /** The network that `default` stands for. Containers get one per stack, so that two stacks can each have a `db`. */
-export function defaultNetworkOf(networks: StackNetworks, stack: string, driver: string): string {
-  return (networks.get('default') ?? (driver === 'docker' ? stackDefaultNetwork(stack) : defaultNetwork)).name
+export function defaultNetworkOf(networks: StackNetworks, stack: string, driver: { readonly runsContainer: boolean }): string {
+  return (networks.get('default') ?? (driver.runsContainer ? stackDefaultNetwork(stack) : defaultNetwork)).name
 }
 
 /** Reads `networks:` of a service: names from the top level, as a list or as the keys of a map. */
-export function networkUsesOf(networks: StackNetworks, stack: string, driver: string): Reader<readonly NetworkUse[]> {
-  const readAliases: Reader<readonly string[]> =
-    driver === 'docker' ? listOf(readScalar) : (field, findings) => report(field, 'it applies to containers only', findings)
+export function networkUsesOf(
+  networks: StackNetworks,
+  stack: string,
+  driver: { readonly runsContainer: boolean },
+): Reader<readonly NetworkUse[]> {
+  const readAliases: Reader<readonly string[]> = driver.runsContainer
+    ? listOf(readScalar)
+    : (field, findings) => report(field, 'it applies to containers only', findings)
   const readOptions = mapOf({ aliases: readAliases }, knownNetworkUseKeys)
   return (field, findings) => {
     const useOf = (key: string | undefined, at: Field, aliases: readonly string[] = []): NetworkUse | undefined => {

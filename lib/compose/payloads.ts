@@ -114,9 +114,9 @@ const readProcessUse = mapOf({ source: asField, target: readText, uid: forContai
 export function usesOf<Kind extends PayloadKind>(
   kind: Kind,
   names: PayloadNames,
-  driver: string,
+  driver: { readonly runsContainer: boolean },
 ): Reader<readonly (string | Uses[Kind])[]> {
-  const readLongForm = driver === 'docker' ? readContainerUse : readProcessUse
+  const readLongForm = driver.runsContainer ? readContainerUse : readProcessUse
   return listOf((item, findings) => {
     const given: ReturnType<typeof readLongForm> = item.source.kind === 'map' ? readLongForm(item, findings) : { source: item }
     const { source, target, ...access } = given

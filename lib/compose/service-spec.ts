@@ -25,7 +25,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
   const { name, given, driver, field } = service
   const { deploy = {} } = given
   const task: TaskTemplate = {
-    ...(driver === 'docker' ? containerTask(service, context, findings) : commandTask(service, context, findings)),
+    ...(driver.runsContainer ? containerTask(service, context, findings) : commandTask(service, context, findings)),
     ...defined({
       driver: given['x-skein-driver'],
       env: given.environment,
@@ -41,7 +41,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
   }
   checkTemplates(task, service, findings)
   // Compose has no jobs. There, a service is known to end only because another service waits for that.
-  const isJob = service.isAwaited && driver === 'docker' && !deploy.update_config && !deploy.rollback_config
+  const isJob = service.isAwaited && driver.runsContainer && !deploy.update_config && !deploy.rollback_config
   const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: given.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), findings)
   const minRunning = deploy['x-skein-min-running']
@@ -75,7 +75,7 @@ function containerTask(service: FileService & Relations, { stack, networks }: Fi
   const { key, name, given, field } = service
   if (given.image === undefined && given.build === undefined && entryOf(field.source, 'image') === undefined)
     refuse(fieldAt(field, 'image'), 'missing; give `image`, or `build` with a local directory', findings)
-  const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, 'docker'), aliases: [] }]
+  const uses = unlessEmpty(given.networks) ?? [{ name: defaultNetworkOf(networks, stack, service.driver), aliases: [] }]
   // Swarm has no `network_mode`. Its files join the engine's network `host` instead.
   const networkMode = networkModeOf(given) ?? (uses.some((use) => use.name === 'host') ? 'host' : undefined)
   const joined = networkMode === undefined ? uses : []
@@ -98,7 +98,7 @@ function containerTask(service: FileService & Relations, { stack, networks }: Fi
 function commandTask(service: FileService, { stack, networks }: FileContext, findings: Findings): TaskTemplate {
   const { given, driver } = service
   const command = unlessEmpty([...(given.entrypoint ?? []), ...(given.command ?? [])])
-  if (command === undefined && (driver === 'process' || driver === 'inline')) refuseWithoutCommand(service, findings)
+  if (command === undefined && !driver.images) refuseWithoutCommand(service, findings)
   const named = given.networks?.map(({ name }) => name)
   const usual = defaultNetworkOf(networks, stack, driver)
   return defined({ command, networks: usual === defaultNetwork.name ? named : (unlessEmpty(named) ?? [usual]) })
@@ -114,15 +114,21 @@ function refuseWithoutCommand({ field, driver }: FileService, findings: Findings
   }
   const unused = ['image', 'build'].find((key) => entryOf(field.source, key) !== undefined)
   const because =
-    unused === undefined ? `the ${driver} driver has nothing to run` : `\`${unused}\` alone cannot run with the ${driver} driver`
-  const example = driver === 'process' ? 'command: node server.mjs' : 'command: NAME-OF-THE-FUNCTION'
+    unused === undefined
+      ? `the ${driver.name} driver has nothing to run`
+      : `\`${unused}\` alone cannot run with the ${driver.name} driver`
+  const example = driver.exec ? 'command: node server.mjs' : 'command: NAME-OF-THE-FUNCTION'
   refuse(at, `missing: ${because}; give \`command\`, as \`${example}\``, findings)
 }
 
 function resourcesOf({ given, driver, field }: FileService, findings: Findings): TaskTemplate['resources'] {
   const { limits, reservations } = given.deploy?.resources ?? {}
-  if (limits !== undefined && driver === 'process')
-    warn(fieldAt(field, 'deploy', 'resources', 'limits'), 'recorded, but the process driver does not enforce limits', findings)
+  if (limits !== undefined && !driver.limits)
+    warn(
+      fieldAt(field, 'deploy', 'resources', 'limits'),
+      `recorded, but the ${driver.name} driver does not enforce limits`,
+      findings,
+    )
   // For Docker, 0 and -1 mean no limit. The cluster counts CPUs in thousandths.
   const amount = (value = 0): number | undefined => (value > 0 ? Math.max(value, 0.001) : undefined)
   const reserve = defined({
@@ -140,7 +146,7 @@ function resourcesOf({ given, driver, field }: FileService, findings: Findings):
 function restartOf({ given, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
   const policy = given.deploy?.restart_policy ?? given.restart
   const { attemptsMax = 0, windowMs = 0, ...unlimited } = policy ?? {}
-  if (driver !== 'docker' || windowMs === 0 || windowMs > attemptsMax * (policy?.delayMs ?? restartDelayMs)) return policy
+  if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * (policy?.delayMs ?? restartDelayMs)) return policy
   // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
   const why = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
   report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), why, findings)
@@ -154,7 +160,7 @@ function portsOf({ given, driver, field }: FileService, task: TaskTemplate, find
   const networkMode = task.container?.networkMode
   if (networkMode !== undefined) return report(at, `no ports are published in network mode ${networkMode}`, findings)
   // A fixed port allows one process on each node. Files for releases that ignored `ports` would lose their other replicas.
-  const isFixed = driver !== 'docker' && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
+  const isFixed = !driver.runsContainer && ports.some(({ target, mode }) => target !== undefined && mode === undefined)
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
   const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
   return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, findings)

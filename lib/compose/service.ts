@@ -1,5 +1,12 @@
 /** Reads the keys of one service. `service-spec.ts` turns them into a spec. */
 import { resolve } from 'node:path'
+import {
+  type Abilities,
+  abilitiesOf,
+  type Declarations,
+  defaultCommandDriver,
+  defaultImageDriver,
+} from '../model/driver-abilities.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
 import { deployReader } from './deploy-section.js'
@@ -36,6 +43,15 @@ export interface FileContext extends Omit<Reading, 'findings'> {
   readonly configs: PayloadNames
   readonly networks: StackNetworks
   readonly volumes: StackVolumes
+  /** What the drivers of the cluster declare. Without it, only the built-in drivers run images. */
+  readonly drivers?: Declarations | undefined
+}
+
+/** The driver of a service, with what is known of it. */
+export interface FileDriver extends Abilities {
+  readonly name: string
+  /** The service is read as Compose reads it. */
+  readonly runsContainer: boolean
 }
 
 export interface FileService {
@@ -44,7 +60,7 @@ export interface FileService {
   /** The name in the cluster. */
   readonly name: string
   readonly field: Field
-  readonly driver: string
+  readonly driver: FileDriver
   readonly given: Values<ReturnType<typeof commonKeys> & ReturnType<typeof containerKeys>>
 }
 
@@ -52,7 +68,7 @@ export interface FileService {
  * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command`
  * as a process. That meaning stays for the files that they accepted, in which no service needs a container.
  */
-export function driverChooser(services: readonly Source[]): (service: Source) => string {
+export function driverChooser(services: readonly Source[], declarations?: Declarations): (service: Source) => FileDriver {
   const has = (service: Source, key: string): boolean => {
     const entry = entryOf(service, key)
     return entry !== undefined && !isNothing(entry.value)
@@ -60,23 +76,37 @@ export function driverChooser(services: readonly Source[]): (service: Source) =>
   const evident = (service: Source): string | undefined => {
     const named = entryOf(service, 'x-skein-driver')?.value
     if (named?.kind === 'scalar' && !isNothing(named)) return named.text
-    if (has(service, 'image')) return 'docker'
-    if (!has(service, 'build')) return 'process'
-    return has(service, 'command') || has(service, 'entrypoint') ? undefined : 'docker'
+    if (has(service, 'image')) return defaultImageDriver
+    if (!has(service, 'build')) return defaultCommandDriver
+    return has(service, 'command') || has(service, 'entrypoint') ? undefined : defaultImageDriver
   }
-  const otherwise = services.some((service) => evident(service) === 'docker') ? 'docker' : 'process'
-  return (service) => evident(service) ?? otherwise
+  const otherwise = services.some((service) => evident(service) === defaultImageDriver)
+    ? defaultImageDriver
+    : defaultCommandDriver
+  return (service) => {
+    const name = evident(service) ?? otherwise
+    const can = abilitiesOf(name, declarations)
+    // Another driver that runs images may run commands too.
+    const wantsImage = name === defaultImageDriver || has(service, 'image') || has(service, 'build')
+    return { ...can, name, runsContainer: wantsImage && can.images && !can.isAssumed }
+  }
 }
 
-export function readService(key: string, field: Field, driver: string, context: FileContext, findings: Findings): FileService {
+export function readService(
+  key: string,
+  field: Field,
+  driver: FileDriver,
+  context: FileContext,
+  findings: Findings,
+): FileService {
   const common = commonKeys(driver, context)
   const forContainers = containerKeys(context)
-  if (driver === 'docker') {
+  if (driver.runsContainer) {
     const given = mapOf({ ...common, ...forContainers }, knownServiceKeys)(field, findings)
     return { key, name: serviceName(context.stack, key), field, driver, given }
   }
   const reasons = Object.fromEntries(
-    Object.keys(forContainers).map((name) => [name, `the ${driver} driver runs \`command\` without it`]),
+    Object.keys(forContainers).map((name) => [name, `the ${driver.name} driver runs \`command\` without it`]),
   )
   const given = mapOf(common, { ...knownServiceKeys, ...reasons, ...processRemedies })(field, findings)
   return { key, name: `${context.stack}_${key}`, field, driver, given }
@@ -87,7 +117,7 @@ export function serviceName(stack: string, key: string): string {
   return `${stack}_${key.replaceAll('.', '-')}`
 }
 
-function commonKeys(driver: string, { stack, lines, secrets, configs, networks }: FileContext) {
+function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks }: FileContext) {
   return {
     profiles: () => undefined, // services with inactive profiles are already filtered out
     entrypoint: readCommandOrEmpty,
@@ -96,16 +126,17 @@ function commonKeys(driver: string, { stack, lines, secrets, configs, networks }
     environment: (field, findings) => readPairs(field, () => undefined, findings),
     working_dir: (field, findings) => {
       const path = readText(field, findings)
-      return path && resolve(driver === 'docker' ? '/' : lines.dirOf(field.line), path)
+      return path && resolve(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },
     secrets: usesOf('secret', secrets, driver),
     configs: usesOf('config', configs, driver),
     networks: networkUsesOf(networks, stack, driver),
-    ports: driver === 'docker' ? readPorts : readProcessPorts,
+    ports: driver.runsContainer ? readPorts : readProcessPorts,
     healthcheck: (field, findings) => {
       const health = readHealth(field, findings)
-      if (driver === 'docker' || health?.http || health?.tcp || (health?.command && driver === 'process')) return health
-      return health?.disabled ? undefined : report(field, `there is no check that the ${driver} driver can run`, findings)
+      if (driver.runsContainer || health?.http || health?.tcp || (health?.command && driver.exec && !driver.isAssumed))
+        return health
+      return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, findings)
     },
     depends_on: readDependencies,
     stop_signal: readSignal,

@@ -82,7 +82,7 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
 
 /** @throws {OverBudget} */
 function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
-  const { dir, home, variables, contents } = given
+  const { dir, home, variables, contents, drivers } = given
   const { findings, lines } = unread
   const source = readSources(texts, dir, { variables, contents, findings, lines })
   const stack = given.stack ?? defaultName(source, given, findings)
@@ -97,6 +97,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
     secrets: secrets.names,
     configs: configs.names,
     networks,
+    drivers,
     volumes: readStackVolumes(source, stack, findings),
   }
   const readAlready = (): void => undefined
@@ -124,7 +125,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   return { ...parsed, secrets: secrets.desired, configs: configs.desired, networks: networksUsed(parsed.services, context) }
 }
 
-interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home'> {
+interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home' | 'drivers'> {
   readonly stack: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
@@ -182,7 +183,10 @@ function noteName(name: string | undefined, { path, line }: Field, stack: string
 function readServices(field: Field, context: FileContext, findings: Findings): Pick<ParsedStack, 'services' | 'builds'> {
   if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [] }
   const { entries } = field.source
-  const driverOf = driverChooser(entries.map(({ value }) => value))
+  const driverOf = driverChooser(
+    entries.map(({ value }) => value),
+    context.drivers,
+  )
   const read = entries.map(({ key, line, value: source }) => {
     const own: Findings = { ...findings, problems: [] }
     return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source), context, own), own }

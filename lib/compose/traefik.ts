@@ -242,7 +242,7 @@ function obstacleOf(
   if (port !== undefined && !(Number.isInteger(port) && port > 0 && port < 65_536))
     return 'its `server.port` is not a port number'
   const { replicas = 1, placement } = given.deploy ?? {}
-  const isCrowded = driver !== 'docker' && replicas > 1 && placement?.maxPerNode !== 1
+  const isCrowded = !driver.runsContainer && replicas > 1 && placement?.maxPerNode !== 1
   const isFixed = port !== undefined && !given.ports?.some(({ target, published }) => target === undefined && published === port)
   return isCrowded && isFixed ? `replicas on one node cannot all listen on port ${port}` : undefined
 }

@@ -5,6 +5,7 @@
 
 import { assert } from '../base/assert.js'
 import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../contract/peers/session.js'
+import { isContainer } from '../model/driver-abilities.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { RouteUpdate } from '../model/service-route.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
@@ -153,7 +154,7 @@ function sizeOf(payloads: readonly AssignedPayload[]): number {
 
 /** Workers have no network records, so a container's assignment carries the engine settings of its networks. */
 function withEngineNetworks(view: View, task: AssignedTask['spec']): AssignedTask['spec'] {
-  if (task.image === undefined) return task
+  if (!isContainer(task)) return task
   const networks = task.networks.map((ref) => {
     const engine = view.network(ref.id)?.engine
     return engine === undefined ? ref : { ...ref, engine }

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
+import { isContainer } from '../model/driver-abilities.js'
 import { isFailing } from '../model/health.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
@@ -106,7 +107,7 @@ export class RouteSource {
 function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
-  if (spec === undefined || (spec.ports === undefined && spec.task.image === undefined)) return undefined
+  if (spec === undefined || (spec.ports === undefined && !isContainer(spec.task))) return undefined
   const { name, task, ports = [], drainMs } = spec
   return { id, name, ...otherNamesOf(spec), networks: task.networks, ports, ...(drainMs !== undefined && { drainMs }) }
 }

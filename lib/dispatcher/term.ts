@@ -95,8 +95,11 @@ export class Term {
   readonly #reported = new Set<string>()
   readonly #contacts: Contacts
   readonly #confirmation: LeaderConfirmation | undefined
-  /** Descriptions whose driver status waits for level 3, by node. */
-  readonly #withheld = new Map<string, { readonly session: string; readonly description: NodeDescription }>()
+  /** Descriptions with a field that waits for a higher level than `level`, by node. */
+  readonly #withheld = new Map<
+    string,
+    { readonly session: string; readonly description: NodeDescription; readonly level: number }
+  >()
   readonly #ending = new AbortController()
   readonly #routes = new RouteSource((id) => this.#world.openSecret?.(id))
   #cancelRoutes: (() => void) | undefined
@@ -207,22 +210,31 @@ export class Term {
     return { session, heartbeatMs: beatPeriodMs(this.#world.settings(), this.#world.random), managers: this.#world.managers() }
   }
 
-  /** Older managers would drop the driver status, and their tables would diverge. */
+  /** Older managers would drop a newer field, and their tables would diverge. */
   #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
-    const { driverStatus, ...older } = description
-    if (driverStatus === undefined || levelOf(this.#world.store.view().cluster) >= 3) return description
-    this.#withheld.set(node, { session, description })
-    return older
+    const level = levelOf(this.#world.store.view().cluster)
+    const { driverStatus, driverAbilities, ...older } = description
+    const isKnown = (driverStatus === undefined || level >= 3) && (driverAbilities === undefined || level >= 5)
+    if (isKnown) {
+      this.#withheld.delete(node)
+      return description
+    }
+    this.#withheld.set(node, { session, description, level })
+    return driverStatus !== undefined && level >= 3 ? { ...older, driverStatus } : older
   }
 
   #recordWithheld(): void {
-    if (levelOf(this.#world.store.view().cluster) < 3) return
-    for (const [id, { session, description }] of this.#withheld) {
-      if (!this.#sessions.holds(id, session)) continue
-      // After a failure the node's next registration brings the status. Until then its driver rejects what it cannot run.
+    const now = levelOf(this.#world.store.view().cluster)
+    for (const [id, { session, description: whole, level }] of this.#withheld) {
+      if (now <= level) continue
+      if (!this.#sessions.holds(id, session)) {
+        this.#withheld.delete(id)
+        continue
+      }
+      const description = this.#recordable(id, session, whole)
+      // After a failure the node's next registration brings the fields. Until then the node rejects what it cannot run.
       this.#nodes.add([[id, { op: 'node.status', id, state: 'ready', message: 'ready', description }]]).catch(() => {})
     }
-    this.#withheld.clear()
   }
 
   beat(node: string, session: string, agoMs = 0): BeatAnswer {

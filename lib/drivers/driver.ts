@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.js'
+import type { DriverAbility } from '../model/driver-abilities.js'
 import type { HealthCheck } from '../model/health.js'
 import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -8,7 +9,12 @@ import type { EngineStore } from './engine-store.js'
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
   readonly name: string
-  /** The images and volumes of the engine. Only the docker driver has this. */
+  /**
+   * What this driver can do. A task that needs more is not placed on this node. Without the list, the driver gets every task that
+   * names it, and rejects in `prepare` what it cannot run. See docs/guides/write-a-driver.md.
+   */
+  readonly abilities?: readonly DriverAbility[]
+  /** The images and volumes of the engine. The leader uses the store of the first driver of a peer that has one. */
   readonly store?: EngineStore
   /** Called once, before `recover` and `prepare`. */
   attach?(host: DriverHost): void

@@ -4,6 +4,7 @@
  * May import: base, model. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
+export type { DriverAbility } from '../model/driver-abilities.js'
 export { dockerDriver } from './docker/docker-driver.js'
 export type { DockerDriverOptions } from './docker/options.js'
 export type {

@@ -1,4 +1,6 @@
 import { SkeinError } from '../base/errors.js'
+import { type Abilities, abilitiesOf } from '../model/driver-abilities.js'
+import { declarationsOf } from './declaration.js'
 import type { RuntimeDriver } from './driver.js'
 
 /** The runtime drivers of one peer, by name. */
@@ -25,6 +27,11 @@ export class DriverRegistry {
 
   all(): readonly RuntimeDriver[] {
     return [...this.#drivers.values()]
+  }
+
+  /** What the named driver can do. */
+  abilities(name: string): Abilities {
+    return abilitiesOf(name, declarationsOf(this.all()))
   }
 
   /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER with the names of the available drivers */

@@ -1,4 +1,6 @@
 /** Validates the parts of a task template that apply only to containers. */
+
+import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import type { TaskTemplate } from './service.js'
 import { flag, invalid, listOf, mapOf, object, oneOf, optional, text, textMap, wholeNumber } from './validate.js'
 
@@ -64,13 +66,14 @@ export const containerSchema = object({
 
 /** Refuses settings that the task's driver would ignore, or that contradict each other. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkContainerTask(task: TaskTemplate): void {
-  const { image, driver, container = {}, networks = [] } = task
-  if (image === undefined) {
+  const { image, container = {}, networks = [] } = task
+  if (!isContainer(task)) {
     const [path] = containerPaths(task)
     if (path !== undefined) throw invalid(path, 'applies only to containers; set task.image, or leave it out', undefined)
     return
   }
-  if (driver === 'process' || driver === 'inline')
+  const driver = driverOf(task)
+  if (!abilitiesOf(driver).images)
     throw invalid('task.image', `the ${driver} driver runs no image; leave out task.driver or task.image`, image)
   for (const name of Object.keys(container.aliases ?? {})) {
     if (!(networks.length === 0 ? ['default'] : networks).includes(name))

@@ -1,4 +1,6 @@
 /** Validates a task's health check. */
+
+import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import type { HealthCheck } from './health.js'
 import type { Port } from './port.js'
 import type { ServiceSpec } from './service.js'
@@ -24,17 +26,18 @@ export const healthSchema = object({
  * Refuses a check that no node could carry out. Defaults stay open, because the image's own check may supply them.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function checkHealth({ task: { health, image, driver } }: ServiceSpec, ports: readonly Port[]): void {
+export function checkHealth({ task }: ServiceSpec, ports: readonly Port[]): void {
+  const { health } = task
   if (health === undefined) return
   const kinds = probeKinds.filter((kind) => health[kind])
-  if (kinds.length > 1 || (kinds.length === 0 && image === undefined)) {
+  if (kinds.length > 1 || (kinds.length === 0 && !isContainer(task))) {
     throw invalid('task.health', `expected one of command, http and tcp, got ${kinds.join(' and ') || 'none'}`, undefined)
   }
   if (health.command !== undefined && !health.command[0]?.trim()) {
     throw invalid('task.health.command', 'expected a program and its arguments, like ["node", "check.js"]', undefined)
   }
-  if (health.command !== undefined && driver === 'inline') {
-    throw invalid('task.health.command', 'the inline driver runs no commands; use http or tcp', undefined)
+  if (health.command !== undefined && !abilitiesOf(driverOf(task)).exec) {
+    throw invalid('task.health.command', `the ${driverOf(task)} driver runs no commands; use http or tcp`, undefined)
   }
   checkPort(health, ports)
 }

@@ -1,5 +1,6 @@
 /** Validates the mounts of a task. */
 import { posix } from 'node:path'
+import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import type { Mount } from './mount.js'
 import type { TaskTemplate } from './service.js'
 import { replaceTemplates, unknownTemplates } from './task-templates.js'
@@ -58,8 +59,10 @@ const schemas = {
 export const mountsSchema = listOf(openObject({ type: oneOf(['volume', 'bind', 'tmpfs']) }), mountsMax, 'mounts')
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function checkMounts({ image, mounts = [] }: TaskTemplate): void {
-  if (image === undefined && mounts.length > 0)
+export function checkMounts(task: TaskTemplate): void {
+  const { mounts = [] } = task
+  // Only the nodes know whether another driver mounts anything without an image.
+  if (mounts.length > 0 && !isContainer(task) && !abilitiesOf(driverOf(task)).isAssumed)
     throw invalid('task.mounts', 'applies only to containers; set task.image, or leave it out', undefined)
   const targets = new Set<string>()
   for (const [index, mount] of mounts.entries()) {

@@ -29,6 +29,7 @@ const descriptionSchema = openObject({
       }),
     ),
   ),
+  driverAbilities: optional(mapOf(nameSchema, listOf(nameSchema, 64, 'abilities'))),
   software: optional(
     openObject({
       version: text(/^[-+.0-9A-Za-z]{1,64}$/, 'a version'),
@@ -49,9 +50,15 @@ export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<st
 
 /** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeDescription(value: unknown, path = 'description'): NodeDescription {
-  const { software, driverStatus = {}, ...rest } = check(descriptionSchema, plainData(value, path), path)
+  const { software, driverStatus = {}, driverAbilities = {}, ...rest } = check(descriptionSchema, plainData(value, path), path)
   // Keeping only offered drivers bounds the size.
   const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
+  const declared = Object.entries(driverAbilities).filter(([name]) => rest.drivers.includes(name))
   // Always set the `software` property, because a record restored from a snapshot has it too.
-  return { ...rest, software, ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }) }
+  return {
+    ...rest,
+    software,
+    ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
+    ...(declared.length > 0 && { driverAbilities: Object.fromEntries(declared) }),
+  }
 }

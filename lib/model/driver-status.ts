@@ -1,4 +1,6 @@
-/** What the condition of a node's drivers means for tasks. Pure. */
+/** What the abilities and the condition of a node's drivers mean for tasks. Pure. */
+
+import { type Abilities, abilitiesOf, type Declarations, unmetNeed } from './driver-abilities.js'
 import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 
@@ -10,15 +12,32 @@ export const firewallWords = 'the firewall of the host drops what containers sen
 
 type Described = Pick<Node, 'description'>
 
+/** What the named driver can do on this node. */
+export function abilitiesOn(node: Described | undefined, driver: string): Abilities {
+  return abilitiesOf(driver, node?.description?.driverAbilities)
+}
+
+/** The declarations of the nodes that offer a driver, for code that has no node yet. An ability counts if one node has it. */
+export function declarationsIn(nodes: Iterable<Described>): Declarations {
+  const words = new Map<string, readonly string[]>()
+  for (const { description } of nodes)
+    for (const [driver, own] of Object.entries(description?.driverAbilities ?? {}))
+      words.set(driver, [...new Set([...(words.get(driver) ?? []), ...own])])
+  return Object.fromEntries(words)
+}
+
+/** The name of the node's driver that has a store of images and volumes, if there is one. */
+export function engineDriverOf(node: Described): string | undefined {
+  return node.description?.drivers.find((driver) => abilitiesOn(node, driver).store)
+}
+
 /** Why the node's driver takes no new task of this template, or undefined. Tasks that already run there stay. */
-export function driverObstacle(
-  { description }: Described,
-  { driver, container }: ResolvedServiceSpec['task'],
-): string | undefined {
+export function driverObstacle({ description }: Described, task: ResolvedServiceSpec['task']): string | undefined {
+  const { driver, container } = task
   const status = description?.driverStatus?.[driver]
   if (container?.privileged === true && status?.allowsPrivileged === false)
     return 'privileged containers are not allowed; start the peer with --allow-privileged'
-  return status?.trouble
+  return unmetNeed(task, abilitiesOf(driver, description?.driverAbilities)) ?? status?.trouble
 }
 
 /** The troubles of all of a node's drivers in one line, or undefined if there are none. */

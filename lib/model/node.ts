@@ -1,4 +1,5 @@
 import type { NodeCertificate } from './access.js'
+import type { Declarations } from './driver-abilities.js'
 import type { Software } from './level.js'
 import type { Resources } from './resources.js'
 import type { Drain } from './rollout.js'
@@ -52,6 +53,8 @@ export interface NodeDescription {
   readonly drivers: readonly string[]
   /** By driver name, for the drivers that report a status. Recorded from level 3 on. */
   readonly driverStatus?: Readonly<Record<string, DriverStatus>>
+  /** By driver name, what the drivers declare. Built-in drivers need no entry. Recorded from level 5 on. */
+  readonly driverAbilities?: Declarations
   /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
   readonly software?: Software | undefined
 }

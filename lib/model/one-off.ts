@@ -1,5 +1,6 @@
 /** One-off jobs run once and are then removed: those of `jobs.run`, `skein service run` and `preDeploy`. */
 
+import { isContainer } from './driver-abilities.js'
 import type { Service, ServiceSpec } from './service.js'
 import { fillLabels, fillTask, fillTemplates } from './task-templates.js'
 
@@ -36,7 +37,7 @@ export function oneOffSpec(
       command,
       ...(container && { container: settings }),
       ...(resources?.limit && { resources: { limit: resources.limit } }),
-      ...(task.image !== undefined && { health: { disabled: true } }),
+      ...(isContainer(task) && { health: { disabled: true } }),
     },
   }
 }

@@ -1,4 +1,5 @@
 /** Where the tasks of a service listen, and where nodes accept connections for them. */
+import { isContainer } from './driver-abilities.js'
 
 export type Protocol = 'tcp' | 'udp'
 
@@ -48,13 +49,13 @@ interface Networking {
 export const defaultDrainMs = 30_000
 
 /** True if proxies pass connections to such a task, so that it is drained before it stops. */
-export function isReachable({ image, ports }: Networking): boolean {
-  return image !== undefined || ports !== undefined
+export function isReachable(task: Networking): boolean {
+  return isContainer(task) || task.ports !== undefined
 }
 
 /** True for a container with an address of its own. All other tasks listen on the ports of their node. */
-export function hasOwnAddress({ image, container }: Networking): boolean {
-  return image !== undefined && container?.networkMode !== 'host'
+export function hasOwnAddress(task: Networking): boolean {
+  return isContainer(task) && task.container?.networkMode !== 'host'
 }
 
 /** The fixed ports that a task takes on its node. */

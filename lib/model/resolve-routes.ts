@@ -1,5 +1,6 @@
 /** Validates the `routes` of a spec and ties each route to a port. */
 import { isIP } from 'node:net'
+import { isContainer } from './driver-abilities.js'
 import type { ResolvedRoute, Route } from './http-route.js'
 import { payloadNameSchema } from './payload.js'
 import type { ResolvedPort } from './port.js'
@@ -57,6 +58,6 @@ function findDeclared(ports: readonly ResolvedPort[], port: Route['port']): Reso
 
 function impliedPort({ task }: ResolvedServiceSpec, port: Route['port'], at: string): ResolvedPort {
   if (typeof port === 'string') throw invalid(`${at}.port`, `no TCP port is named ${port}; add it to ports`, port)
-  const target = port ?? (task.image === undefined ? undefined : 80)
+  const target = port ?? (isContainer(task) ? 80 : undefined)
   return { ...(target !== undefined && { target }), protocol: 'tcp', mode: 'ingress' }
 }

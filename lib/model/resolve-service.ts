@@ -5,6 +5,7 @@ import { checkHealth, healthSchema } from './check-health.js'
 import { checkMounts, mountsSchema } from './check-mounts.js'
 import { checkOrder, orderEntries } from './check-order.js'
 import { parseConstraints, parseSpread } from './constraints.js'
+import { abilitiesOf, driverOf } from './driver-abilities.js'
 import { secretsOfRoutes } from './http-route.js'
 import { localImageSchema } from './image.js'
 import { replicasMax } from './mode.js'
@@ -233,7 +234,7 @@ function fillDefaults(
     labels,
     ...(drainMs !== undefined && { drainMs }),
     task: {
-      driver: task.driver ?? (task.image === undefined ? 'process' : 'docker'),
+      driver: driverOf(task),
       ...(task.image !== undefined && { image: task.image }),
       ...(task.localImage && task.localImage.name === task.image && { localImage: task.localImage }),
       ...(task.mounts && task.mounts.length > 0 && { mounts: task.mounts }),
@@ -306,9 +307,9 @@ function networkRefs(names: readonly string[], idOf: IdFinder): readonly Network
   })
 }
 
-/** Our own drivers run a command; another driver may find what to run in `options`. */
+/** The built-in drivers without images run a command; another driver may find what to run in `options`. */
 function refuseWithoutCommand({ task }: ResolvedServiceSpec): void {
-  const needsCommand = task.driver === 'process' || task.driver === 'inline'
+  const needsCommand = !abilitiesOf(task.driver).images
   if (task.command.length === 0 && needsCommand) {
     throw invalid(
       'task.command',

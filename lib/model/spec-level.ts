@@ -175,8 +175,10 @@ export interface NewestField {
 }
 
 export function newestFieldOf(spec: ServiceSpec): NewestField {
+  // Older managers refuse mounts without an image.
+  if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
   const newest = newestIn(spec, specTable)
-  // The only value with a level of its own is the mode 'global'.
+  // The mode 'global' has a level of its own.
   return typeof spec.mode === 'string' && newest.level < 3 ? { path: 'mode', level: 3 } : newest
 }
 

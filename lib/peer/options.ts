@@ -12,6 +12,7 @@ import { inlineDriver } from '../drivers/inline/inline-driver.js'
 import { processDriver } from '../drivers/process/process-driver.js'
 import { checkMachines } from '../machines/index.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
+import { driverAbilities } from '../model/driver-abilities.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest } from '../model/validate.js'
@@ -159,7 +160,14 @@ const schema = v.strictObject({
   managers: v.optional(whole(1, 15)),
   machines: v.optional(v.unknown()),
   keepTasks: v.optional(v.boolean()),
-  drivers: v.optional(v.array(v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'))),
+  drivers: v.optional(
+    v.array(
+      v.pipe(
+        v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'),
+        v.check(hasKnownAbilities, `abilities: expected a list of ${driverAbilities.join(', ')}`),
+      ),
+    ),
+  ),
   logger: v.optional(v.custom<Logger>(isLogger, loggerWords)),
   dashboard: v.optional(v.strictObject({ listen: v.optional(address) })),
   monitoring: v.optional(v.strictObject({ listen: address })),
@@ -276,6 +284,10 @@ function isDriver(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
   const { name, describe, prepare } = value as Partial<RuntimeDriver>
   return typeof name === 'string' && typeof describe === 'function' && typeof prepare === 'function'
+}
+
+function hasKnownAbilities(driver: RuntimeDriver): boolean {
+  return v.is(v.optional(v.array(v.picklist(driverAbilities))), driver?.abilities)
 }
 
 /**

@@ -394,12 +394,19 @@ const lengthBytes = 3
 function nodeBytes(node: Node | undefined): number {
   if (node === undefined) return 0
   const { name, address, labels, description } = node
-  const { hostname = '', os = '', arch = '', drivers = [], driverStatus } = description ?? {}
+  const { hostname = '', os = '', arch = '', drivers = [], driverStatus, driverAbilities } = description ?? {}
   // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
   return (
     Math.max(
       aboutBytesMin,
-      bytesOf([address, hostname, os, arch, ...drivers, ...(driverStatus ? [JSON.stringify(driverStatus)] : [])]),
+      bytesOf([
+        address,
+        hostname,
+        os,
+        arch,
+        ...drivers,
+        ...[driverStatus, driverAbilities].flatMap((each) => (each ? JSON.stringify(each) : [])),
+      ]),
     ) + bytesOf([name, ...Object.entries(labels).flat()])
   )
 }

@@ -1,4 +1,7 @@
 import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitLogLine } from '../drivers/driver.js'
+import { type DriverAbility, driverAbilities } from '../model/driver-abilities.js'
+import type { Mount } from '../model/mount.js'
+import { hasOwnAddress } from '../model/port.js'
 import { plainTask } from './plain-task.js'
 
 /** The part of a test framework that the suites need. tap's `t` fits without an adapter. */
@@ -22,6 +25,10 @@ export interface DriverCommands {
   flood(lines: number, lineBytes: number): readonly string[]
   /** Prints the value of this variable and ends with 0. */
   printEnv(name: string): readonly string[]
+  /** Writes the text to the file at this path and ends with 0. Needed by a driver that declares `mounts`. */
+  writeFile?(path: string, text: string): readonly string[]
+  /** Prints the file at this path and ends with 0. Needed by a driver that declares `mounts`. */
+  printFile?(path: string): readonly string[]
   /** Cannot be prepared on this node. */
   readonly missing: readonly string[]
 }
@@ -37,6 +44,8 @@ export interface DriverSuite {
   readonly logBytesMax: number
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
   readonly keepsLogs?: boolean
+  /** A writable mount that outlives a task. Needed by a driver that declares `mounts`. The caller removes its data. */
+  readonly mount?: Mount
 }
 
 const longMs = 60_000
@@ -46,16 +55,20 @@ const never = new AbortController().signal
 /** What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout. */
 export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void> {
   const { commands } = suite
-  const check = (name: string, body: (t: SuiteTest, make: Make) => Promise<void>): PromiseLike<unknown> =>
+  const check = (name: string, body: (t: SuiteTest, make: Make, driver: RuntimeDriver) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${suite.name}: ${name}`, async (t) => {
       const driver = await suite.make()
       const units: Unit[] = []
       try {
-        await body(t, async (command, more) => {
-          const unit = await driver.prepare(assigned(suite, command, more), never)
-          units.push(unit)
-          return unit
-        })
+        await body(
+          t,
+          async (command, more) => {
+            const unit = await driver.prepare(assigned(suite, command, more), never)
+            units.push(unit)
+            return unit
+          },
+          driver,
+        )
       } finally {
         for (const unit of units) await unit.stop(0)
         for (const unit of units) await unit.remove()
@@ -230,6 +243,11 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
       },
     )
 
+  await check('does what it declares, and declares what it does', async (t, make, driver) => {
+    if (driver.abilities === undefined) return void t.ok(true, 'it declares nothing')
+    await checkAbilities(t, suite, make, driver)
+  })
+
   await check('runs many units side by side', async (t, make) => {
     const units = await Promise.all([3, 4, 5].map((code) => make(commands.exit(code), { id: `many.${code}` })))
     await Promise.all(units.map((unit) => unit.start(never)))
@@ -238,23 +256,61 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
   })
 }
 
-type Make = (
-  command: readonly string[],
-  more?: { readonly id?: string; readonly env?: Readonly<Record<string, string>> },
-) => Promise<Unit>
+async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driver: RuntimeDriver): Promise<void> {
+  const { commands, mount } = suite
+  const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
+  const specOf = (command: readonly string[]): Assigned['spec'] => assigned(suite, command).spec
+  t.equal(driver.abilities?.filter((word) => !driverAbilities.includes(word)).join(), '', 'it declares no unknown ability')
+  t.equal(driver.recover !== undefined, can('recover'), 'recover: declared if the driver has this method')
+  const spec = specOf(commands.sleep)
+  t.equal(spec.image !== undefined, can('images'), "images: declared if the suite's `spec` gives its tasks an image")
+  if (can('networks')) t.ok(can('images'), 'networks: only containers join them, so it declares images too')
+
+  const unit = await running(make, commands.sleep)
+  if (hasOwnAddress(spec)) t.ok(unit.host ?? unit.forwardedPorts, 'images: a container has an address')
+  t.equal(unit.exec !== undefined, can('exec'), 'exec: declared if a unit has this method')
+  if (unit.exec) t.equal(await unit.exec(specOf(commands.exit(3)).command, { signal: never }), 3, 'exec: the exit code')
+  t.equal(unit.stats !== undefined, can('stats'), 'stats: declared if a unit has this method')
+  if (unit.stats) t.ok((await unit.stats(never)).memoryBytes >= 0, 'stats: a measurement')
+
+  // On a machine where it cannot enforce a limit, a driver that declares limits rejects the task.
+  const { limits } = await driver.describe()
+  const limited = () => make(commands.sleep, { limit: { cpuNanos: 5e8, memoryBytes: 2 ** 28 } })
+  const keepsLimits =
+    limits === 'enforced' ||
+    (can('limits') &&
+      (await limited().then(
+        () => false,
+        () => true,
+      )))
+  t.equal(keepsLimits, can('limits'), 'limits: declared if describe() reports that they are enforced')
+
+  if (!can('mounts')) return
+  if (mount === undefined || commands.writeFile === undefined || commands.printFile === undefined)
+    return void t.ok(false, 'mounts: give the suite `mount`, `commands.writeFile` and `commands.printFile`')
+  const path = `${mount.target}/note`
+  let printed = ''
+  for (const command of [commands.writeFile(path, 'kept'), commands.printFile(path)]) {
+    const user = await make(command, { mounts: [mount] })
+    await user.start(never)
+    await user.wait()
+    printed = textsOf(await linesOf(user), 'stdout')
+    await user.remove()
+  }
+  t.equal(printed, 'kept', 'mounts: a task reads what an earlier task wrote')
+}
+
+type More = Partial<Assigned['spec']> & { readonly id?: string }
+type Make = (command: readonly string[], more?: More) => Promise<Unit>
 
 let made = 0
 
-function assigned(
-  suite: DriverSuite,
-  command: readonly string[],
-  more: { id?: string; env?: Readonly<Record<string, string>> } = {},
-): Assigned {
+function assigned(suite: DriverSuite, command: readonly string[], { id, ...more }: More = {}): Assigned {
   return {
-    id: more.id ?? `suite.${++made}.1`,
+    id: id ?? `suite.${++made}.1`,
     service: 'suite',
     slot: '1',
-    spec: { ...plainTask, driver: '', command, env: more.env ?? {}, stopGraceMs: longMs, ...suite.spec?.(command) },
+    spec: { ...plainTask, driver: '', command, stopGraceMs: longMs, ...more, ...suite.spec?.(command) },
     secrets: new Map(),
     configs: new Map(),
   }

@@ -15,6 +15,7 @@ await testDriver(t, {
   spec: ([image = '', ...command]) => ({ image, command, container: { networkMode: 'host' } }),
   logBytesMax: 64 * 1024,
   keepsLogs: true,
+  mount: { type: 'bind', source: lab.dir(), target: '/data' },
   commands: {
     sleep: sh('trap "exit 0" TERM; echo ready; sleep 1000 & wait'),
     ignoreStop: sh('trap "" TERM; echo ready; sleep 1000'),
@@ -22,6 +23,8 @@ await testDriver(t, {
     print: (lines) => sh(lines.map(({ stream, text }) => `echo '${text}' >&${stream === 'stdout' ? 1 : 2}`).join(';')),
     flood: (lines, lineBytes) => sh(`echo ready; yes ${'x'.repeat(lineBytes)} | head -n ${lines}`),
     printEnv: (name) => sh(`echo "$${name}"`),
+    writeFile: (path, text) => sh(`echo '${text}' > ${path}`),
+    printFile: (path) => sh(`cat ${path}`),
     missing: ['127.0.0.1:1/no-such-image'],
   },
 })

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { HostReport, Node } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
+import { engineDriverOf } from '../../model/driver-status.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type Finding, findSafety } from '../doctor.js'
 import { findHosts } from '../doctor-hosts.js'
@@ -52,7 +53,7 @@ async function hostReports(
   isStale: boolean,
   node?: string,
 ): Promise<readonly HostReport[]> {
-  const hosts = nodes.filter(({ state, description }) => state === 'ready' && description?.drivers.includes('docker'))
+  const hosts = nodes.filter((each) => each.state === 'ready' && engineDriverOf(each) !== undefined)
   const unchecked = (why: string, remedy: string): readonly HostReport[] =>
     hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(why, remedy) }))
   if (hosts.length === 0 || isStale) return unchecked('the cluster has no quorum', 'ask again')

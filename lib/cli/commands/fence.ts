@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { removeGuarded } from '../../drivers/docker/container-guard.js'
 import { driverDirOf } from '../../drivers/driver-dir.js'
+import { defaultImageDriver } from '../../model/driver-abilities.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { dataDir, type Session } from '../session.js'
@@ -15,7 +16,7 @@ export function addFenceCommand(program: Command, act: Act): void {
 }
 
 async function fence({ world, options, output }: Session): Promise<ExitCode> {
-  const removed = await removeGuarded(driverDirOf(dataDir(world, options), 'docker'))
+  const removed = await removeGuarded(driverDirOf(dataDir(world, options), defaultImageDriver))
   output.value({ removed }, `self-fencing containers removed: ${removed.length}`, removed)
   return exitCodes.done
 }

@@ -6,6 +6,7 @@ import type { Endpoint } from '../../contract/networks.js'
 import type { Node } from '../../contract/nodes.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Services } from '../../contract/services.js'
+import { driverOf } from '../../model/driver-abilities.js'
 import { parseTaskId } from '../../model/task.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
@@ -90,7 +91,7 @@ export const serviceColumns: readonly Column<Service>[] = [
     text: (service) => `${marks[toneOf(service)]} ${countText(service)}`,
     tone: toneOf,
   },
-  { head: 'DRIVER', text: ({ spec }) => spec.task.driver ?? (spec.task.image === undefined ? 'process' : 'docker') },
+  { head: 'DRIVER', text: ({ spec }) => driverOf(spec.task) },
   { head: 'COMMAND', text: ({ spec }) => (spec.task.command ?? []).join(' ') },
 ]
 

@@ -17,7 +17,9 @@ export async function sayUnreachableNames(session: Session, services: readonly S
   if (!services.some(({ spec }) => hasOwnAddress(spec.task))) return
   const { nodes, tasks } = await session.cluster()
   const limited = (await nodes.list(session.call)).items.flatMap(({ name, description }) => {
-    const why = description?.driverStatus?.docker?.namesObstacle
+    const why = Object.values(description?.driverStatus ?? {}).find(
+      ({ namesObstacle }) => namesObstacle !== undefined,
+    )?.namesObstacle
     return why === undefined ? [] : { node: name, why }
   })
   const blocked = limited.filter(({ why }) => why.startsWith(firewallWords))

@@ -47,6 +47,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   }
   return {
     name: 'docker',
+    abilities: ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'],
     store,
     attach(host) {
       if (isAttached)

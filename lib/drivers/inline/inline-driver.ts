@@ -50,6 +50,7 @@ export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
   const logs = new LogShelf(logBounds)
   return {
     name: 'inline',
+    abilities: [],
     async describe() {
       const { cpus, memoryBytes } = machineShare()
       return {

@@ -86,6 +86,7 @@ const endPollMs = 5
 
 class ProcessDriver implements RuntimeDriver {
   readonly name = 'process'
+  readonly abilities = ['exec'] as const
   readonly #dir: string | undefined
   readonly #logs: LogShelf
   readonly #mark = randomUUID()

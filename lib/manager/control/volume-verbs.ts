@@ -5,6 +5,7 @@ import type { CallHead } from '../../contract/call.js'
 import type { ImageVerbs } from '../../contract/image-control.js'
 import type { Volume, VolumeCopy } from '../../contract/volumes.js'
 import { volumeNameForm } from '../../model/check-mounts.js'
+import { engineDriverOf } from '../../model/driver-status.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { isTerminal } from '../../model/task.js'
@@ -39,8 +40,7 @@ export function volumeVerbs(
         const { name } = volume
         if (!(await isLost(world, volume))) await deleteData(world, volume, head)
         else if (!force) {
-          const words = `volume ${name} is on ${volume.nodeName}, which is down or gone; bring the node back, or give up the data with --force`
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down' })
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), volume), { what: 'node is down' })
         }
         await submit([{ op: 'volume.forget', name }], head)
       }),
@@ -79,12 +79,20 @@ function fullName(view: View, given: string): string {
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
 }
 
+function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
+  const record = view.node(node)
+  return record?.state === 'ready' && engineDriverOf(record) === undefined
+    ? `volume ${name} is on ${nodeName}, where no driver can delete it; delete the data yourself, then forget it with --force`
+    : `volume ${name} is on ${nodeName}, which is down or gone; bring the node back, or give up the data with --force`
+}
+
 /** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
-async function isLost({ store, engines }: VolumeWorld, { name, node, copies }: Volume): Promise<boolean> {
+async function isLost({ store, engines }: VolumeWorld, { name, node, services, copies }: Volume): Promise<boolean> {
   if (node === undefined || copies.some((copy) => copy.node === node)) return false
   const view = store.view()
   const record = view.node(node)
   if (record === undefined || record.state === 'down') return true
+  if (services.length === 0 && engineDriverOf(record) === undefined) return true
   // A slow engine must not cost a running task its binding.
   if ([...view.tasksOfNode(node)].some((task) => task.observed === 'running' && boundVolumesOfTask(view, task).includes(name)))
     return false

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import type { CallHead } from '../../contract/call.js'
 import type { HostReport } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
+import { engineDriverOf } from '../../model/driver-status.js'
 import { resolveNode } from '../../store/queries.js'
 import type { ControlWorld } from '../control/world.js'
 
@@ -17,7 +18,7 @@ export async function checkHosts(
 ): Promise<readonly HostReport[]> {
   const view = store.view()
   const nodes = (ref === undefined ? [...view.nodes()] : [resolveNode(view, ref)]).filter(
-    ({ state, description }) => state === 'ready' && description?.drivers.includes('docker'),
+    (node) => node.state === 'ready' && engineDriverOf(node) !== undefined,
   )
   nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   return await Promise.all(

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
-import { closedSocketWords } from '../../model/driver-status.js'
+import { closedSocketWords, engineDriverOf } from '../../model/driver-status.js'
 import { digestForm } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
@@ -85,13 +85,18 @@ export class Engines {
     this.#send = send
   }
 
-  /** The ready nodes that may use an engine and meet the constraints, managers first. */
-  nodes(constraints: readonly string[] = []): readonly Node[] {
+  /**
+   * The ready nodes that may use an engine and meet the constraints, managers first.
+   * @param driver Leaves out the engines of other drivers.
+   */
+  nodes(constraints: readonly string[] = [], driver?: string): readonly Node[] {
+    const hasEngine = (node: Node): boolean => {
+      const own = engineDriverOf(node)
+      if (own === undefined || own !== (driver ?? own)) return false
+      return !node.description?.driverStatus?.[own]?.trouble?.endsWith(closedSocketWords)
+    }
     return [...this.#view().nodes()]
-      .filter(
-        (node) => node.state === 'ready' && node.description?.drivers.includes('docker') && meetsConstraints(node, constraints),
-      )
-      .filter(({ description }) => !description?.driverStatus?.docker?.trouble?.endsWith(closedSocketWords))
+      .filter((node) => node.state === 'ready' && hasEngine(node) && meetsConstraints(node, constraints))
       .sort((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'))
   }
 

@@ -1,6 +1,8 @@
 /** Resolves the tag of a spec at deploy. Workers receive no credentials for this. */
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { RegistryAnswer } from '../../drivers/engine-store.js'
+import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
+import { declarationsIn } from '../../model/driver-status.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
@@ -43,20 +45,24 @@ export async function resolveImage(
 ): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
   const { engines, store, clock } = world
   const { localImage: _void, ...task } = spec.task
-  const { image, driver = 'docker' } = task
-  if (image === undefined || driver !== 'docker') return { spec }
+  const { image } = task
+  if (image === undefined) return { spec }
+  const driver = driverOf(task)
+  const can = abilitiesOf(driver, declarationsIn(store.view().nodes()))
+  // The image of a driver that declares nothing need not be in a registry.
+  if (!can.images || can.isAssumed) return { spec }
   const { registry } = parseImage(image)
   if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
-  const suitable = engines.nodes(spec.placement?.constraints)
-  const asked = (suitable.length > 0 ? suitable : engines.nodes()).slice(0, enginesAskedMax)
+  const suitable = engines.nodes(spec.placement?.constraints, driver)
+  const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver)).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name)
   const hasCopy = known !== undefined || found.some(({ answer }) => answer.id !== undefined)
   const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
   const { holdings, answer } = await askAbout(image, held, (reference) =>
-    askRegistry(world, reference, found[0]?.node, Math.max(1, Math.min(withinMs, endMs - clock.now()))),
+    askRegistry(world, reference, can.store ? found[0]?.node : 'leader', Math.max(1, Math.min(withinMs, endMs - clock.now()))),
   )
   const was = store.view().serviceByName(spec.name)?.spec.task
   const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
@@ -118,22 +124,25 @@ function lastDeployed(view: View, image: string, name: string): Deployed | undef
   return undefined
 }
 
-/** Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet. */
+/**
+ * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
+ * @param node 'leader' for a driver that has no engine to wait for.
+ */
 async function askRegistry(
   world: ImageWorld,
   image: string,
-  node: Node | undefined,
+  node: Node | 'leader' | undefined,
   withinMs: number,
 ): Promise<RegistryAnswer | undefined> {
   const { engines } = world
   const reference = parseImage(image)
   const credentials = credentialsFor(world, reference.registry)
-  if (node !== undefined && (credentials === undefined || node.role === 'manager')) {
+  if (typeof node === 'object' && (credentials === undefined || node.role === 'manager')) {
     return await engines
       .ask(node.id, 'askRegistry', { image, ...(credentials && { credentials }) }, withinMs)
       .catch((error: unknown): RegistryAnswer => ({ type: 'unreachable', why: messageOf(error) }))
   }
-  if (credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
+  if (node !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
   const { lookUpTag } = await import('../../images/index.js')
   return await engines.within(withinMs, async (signal) =>
     lookUpTag(reference, { credentials, signal, isInsecure: await isInsecure(engines, reference.registry) }),

@@ -2,6 +2,7 @@
 
 import { parseHostPort } from '../../base/host-port.js'
 import type { PathStep } from '../../contract/routes.js'
+import { isContainer } from '../../model/driver-abilities.js'
 import { isFailing } from '../../model/health.js'
 import { RouteIndex } from '../../model/http-route.js'
 import type { ResolvedPort, TaskPort } from '../../model/port.js'
@@ -73,8 +74,7 @@ function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPor
 function namedBackend(view: View, { host, port }: UrlTarget): Backend | undefined {
   const service = view.serviceByName(host.split('.').reverse().join('_'))
   if (service === undefined) return undefined
-  const declared =
-    service.spec.task.image === undefined ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
+  const declared = !isContainer(service.spec.task) ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
   return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
 }
 

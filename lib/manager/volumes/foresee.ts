@@ -1,4 +1,6 @@
 /** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
+
+import { driverOf } from '../../model/driver-abilities.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { dataOf, imagePathsOf, unboundWords } from '../../model/volume.js'
@@ -13,11 +15,11 @@ export async function imageVolumeWarning(
   engines: Pick<Engines, 'nodes' | 'askAll'>,
   spec: ServiceSpec,
 ): Promise<string | undefined> {
-  const { image, driver = 'docker', mounts } = spec.task
-  if (image === undefined || driver !== 'docker') return undefined
+  const { image, mounts } = spec.task
+  if (image === undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
   if (resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)) return undefined
-  const asked = engines.nodes(spec.placement?.constraints).slice(0, enginesAskedMax)
+  const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task)).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image }, withinMs)
   const paths = imagePathsOf(
     found.flatMap(({ answer }) => answer.volumes ?? []),

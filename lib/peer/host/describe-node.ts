@@ -1,3 +1,4 @@
+import { declarationsOf } from '../../drivers/declaration.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import { ownSoftware } from '../../model/level.js'
 import type { DriverStatus, NodeDescription } from '../../model/node.js'
@@ -10,6 +11,7 @@ export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription
   const statuses = drivers.flatMap((driver) =>
     driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],
   )
+  const driverAbilities = declarationsOf(drivers)
   return {
     hostname,
     os,
@@ -19,6 +21,7 @@ export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription
     drivers: drivers.map(({ name }) => name),
     software: ownSoftware,
     ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
+    ...(Object.keys(driverAbilities).length > 0 && { driverAbilities }),
   }
 }
 

@@ -61,6 +61,7 @@ const helloSchema = v.object({
         v.maxEntries(64),
       ),
     ),
+    driverAbilities: v.exactOptional(v.pipe(v.record(short, v.pipe(v.array(short), v.maxLength(64))), v.maxEntries(64))),
     software: v.optional(v.object({ version: short, level: v.number() })),
   }),
 })

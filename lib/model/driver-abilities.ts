@@ -1,0 +1,88 @@
+/** What a runtime driver can do, and what a task needs of it. No other file outside `drivers/` knows a driver by its name. Pure. */
+
+/** The words with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
+export const driverAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
+export type DriverAbility = (typeof driverAbilities)[number]
+
+/** By driver name. A later release may add words, which this release keeps and ignores. */
+export type Declarations = Readonly<Record<string, readonly string[]>>
+
+export interface Abilities extends Readonly<Record<DriverAbility, boolean>> {
+  /** The driver has a `store`, through which the leader builds images and looks at volumes. */
+  readonly store: boolean
+  /** Nothing is known of the driver, so it gets every task that names it and rejects what it cannot run. */
+  readonly isAssumed: boolean
+}
+
+/** The driver of a task that has an image and names no driver. */
+export const defaultImageDriver = 'docker'
+/** The driver of any other task that names no driver. */
+export const defaultCommandDriver = 'process'
+
+const builtIn: ReadonlyMap<string, Abilities> = new Map([
+  [defaultImageDriver, declared([...driverAbilities, 'store'])],
+  [defaultCommandDriver, declared(['exec'])],
+  ['inline', declared([])],
+])
+const assumed: Abilities = { ...declared(driverAbilities), isAssumed: true }
+
+/**
+ * What the named driver can do. Without a declaration this is what releases before 0.5.0 took it to do. That covers older
+ * drivers, the records of older workers, and code that sees only a spec.
+ */
+export function abilitiesOf(driver: string, declarations?: Declarations): Abilities {
+  const words = declarations !== undefined && Object.hasOwn(declarations, driver) ? declarations[driver] : undefined
+  return words === undefined ? (builtIn.get(driver) ?? assumed) : declared(words)
+}
+
+function declared(words: readonly string[]): Abilities {
+  const has = (word: DriverAbility | 'store'): boolean => words.includes(word)
+  return {
+    images: has('images'),
+    mounts: has('mounts'),
+    networks: has('networks'),
+    limits: has('limits'),
+    exec: has('exec'),
+    stats: has('stats'),
+    recover: has('recover'),
+    store: has('store'),
+    isAssumed: false,
+  }
+}
+
+/** The words that stand for the abilities in a node's description. */
+export function wordsOf(abilities: Abilities): readonly string[] {
+  return ([...driverAbilities, 'store'] as const).filter((word) => abilities[word])
+}
+
+/** The fields of a task template, given or resolved, that decide which driver can run it. */
+interface Needs {
+  readonly driver?: string | undefined
+  readonly image?: string | undefined
+  readonly mounts?: readonly unknown[] | undefined
+  readonly networks?: readonly { readonly name: string }[] | undefined
+  readonly health?: { readonly command?: unknown } | undefined
+}
+
+export function driverOf(task: Pick<Needs, 'driver' | 'image'>): string {
+  return task.driver ?? (isContainer(task) ? defaultImageDriver : defaultCommandDriver)
+}
+
+/** A task with an image has a file system and an address of its own. Only a driver with `images` gets such a task. */
+export function isContainer({ image }: Pick<Needs, 'image'>): boolean {
+  return image !== undefined
+}
+
+/** Why the driver cannot run the task, or undefined. A limit is no such reason: a driver without `limits` ignores it. */
+export function unmetNeed(task: Needs, can: Abilities): string | undefined {
+  const lacks = (words: string): string => `the ${driverOf(task)} driver ${words}`
+  if (isContainer(task) && !can.images) return lacks('runs no image')
+  // Drivers that declare nothing have only ever seen the mounts of containers.
+  const mayMount = can.mounts && (isContainer(task) || !can.isAssumed)
+  if ((task.mounts?.length ?? 0) > 0 && !mayMount) return lacks('mounts no volume or directory')
+  if (task.health?.command !== undefined && !can.exec) return lacks('runs no health command; use an http or tcp check')
+  if (can.networks || !isContainer(task)) return undefined
+  // A container joins the default network of its cluster or its stack without asking for it.
+  const network = task.networks?.find(({ name }) => name !== 'default' && !name.endsWith('_default'))
+  return network && lacks(`cannot join the network ${network.name}`)
+}

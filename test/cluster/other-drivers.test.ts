@@ -1,0 +1,82 @@
+// Drivers of other authors get the tasks that they declare they can run.
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { type Assigned, connect, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../lib/index.js'
+import { ReleaseYard, withoutSecondRelease } from './releases.js'
+import { eventually, freshDir, startPeer } from './support.js'
+
+t.setTimeout(240_000)
+const mounts = [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' }] as const
+const digest = `sha256:${'a'.repeat(64)}`
+
+/** A driver whose tasks only wait, and the tasks that it was given. */
+function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDriver & { readonly given: Assigned[] } {
+  const inline = inlineDriver({ functions: { wait: async ({ signal }) => void (await once(signal, 'abort')) } })
+  const given: Assigned[] = []
+  const prepare: RuntimeDriver['prepare'] = (task, signal) => {
+    given.push(task)
+    return inline.prepare({ ...task, spec: { ...task.spec, command: ['wait'] } }, signal)
+  }
+  return { name, ...(abilities && { abilities }), describe: () => inline.describe(), prepare, given }
+}
+
+/** Resolves when the first task of the service is explained in these words. */
+function explained(peer: Peer, service: string, words: RegExp): Promise<boolean> {
+  return eventually(`${service}: ${words}`, async () => words.test(JSON.stringify(await peer.tasks.why(`${service}.1`))))
+}
+
+t.test('a declaration decides where a task runs, and whether its tag is pinned', async (t) => {
+  const registry = createServer((_, response) => response.writeHead(200, { 'docker-content-digest': digest }).end())
+  await once(registry.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void registry.close())
+  const image = `127.0.0.1:${(registry.address() as AddressInfo).port}/web:1`
+  const [poor, rich, silent] = [waiting('pods', ['images']), waiting('pods', ['images', 'mounts']), waiting('silent')]
+  const listen = '127.0.0.1:0'
+  const manager = await startPeer(t, { name: 'poor', listen, drivers: [poor, silent, waiting('plain', [])] })
+  await eventually('level 5', async () => (await manager.nodes.get('poor')).description?.driverAbilities)
+  const wait = { wait: true, deadlineMs: 60_000 }
+  const update = { monitorMs: 1 }
+
+  await manager.services.create({ name: 'web', task: { driver: 'pods', image }, update }, wait)
+  t.equal(poor.given[0]?.spec.image, `${image}@${digest}`)
+  await manager.services.create({ name: 'old', task: { driver: 'silent', image }, update }, wait)
+  t.equal(silent.given[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
+
+  await manager.services.create({ name: 'none', task: { driver: 'plain', image } })
+  await explained(manager, 'none', /on 1 node \(poor\) the plain driver runs no image/)
+  await manager.services.create({ name: 'db', task: { driver: 'pods', mounts }, update })
+  await explained(manager, 'db', /the pods driver mounts no volume or directory/)
+
+  await startPeer(t, { name: 'rich', listen, join: await manager.invite('worker'), drivers: [rich] })
+  await eventually('db runs', async () => (await manager.services.get('db')).running === 1)
+  t.match(rich.given[0]?.spec.mounts, [{ source: 'data-1' }])
+  t.match((await manager.volumes.list()).items, [{ name: 'data-1', nodeName: 'rich' }], 'the volume holds the task on its node')
+  await t.rejects(manager.volumes.remove('data-1', { force: true }), /is used by db/)
+  await manager.services.remove('db')
+  await eventually('db has stopped', async () => (await manager.volumes.get('data-1')).services.length === 0)
+  await t.rejects(manager.volumes.remove('data-1'), /no driver can delete it/)
+  await manager.volumes.remove('data-1', { force: true })
+})
+
+t.test('an unknown ability is refused with the known ones', async (t) => {
+  await t.rejects(startPeer(t, { drivers: [waiting('typo', ['image' as DriverAbility])] }), /abilities: .*images, mounts/)
+})
+
+t.test('a manager of 0.4.0 accepts a worker that declares', { skip: withoutSecondRelease }, async (t) => {
+  const yard = new ReleaseYard('second')
+  t.teardown(() => yard.close())
+  const flags = ['--no-docker', '--listen', '127.0.0.1:0']
+  const old = await yard.start('second', 'm1', '--invite', ...flags)
+  const drivers = [waiting('plain', [])]
+  const worker = await startPeer(t, { name: 'w1', dir: freshDir(t), join: old.ready.invite?.worker ?? '', drivers })
+  await using client = await connect(old.ready.invite?.manager ?? '')
+  await client.services.create({ name: 'fine', task: { driver: 'plain' }, update: { monitorMs: 1 } }, { wait: true })
+  await client.services.create({ name: 'unfit', task: { driver: 'plain', image: 'web' } })
+  await eventually('the worker rejects it', async () =>
+    /plain driver runs no image/.test(JSON.stringify(await client.tasks.list())),
+  )
+  t.equal((await client.nodes.get('w1')).description?.driverAbilities, undefined)
+  await worker.stop()
+})
