@@ -9,7 +9,6 @@ import type { Logger } from '../base/logger.js'
 import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
-import { declarationsOf } from '../drivers/declaration.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { abilitiesOf, unmetNeed } from '../model/driver-abilities.js'
 import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startingMessage } from '../model/health.js'
@@ -262,7 +261,7 @@ export class TaskRunner {
       const { task, node } = this.#options
       const driver = this.#options.driver(task.spec.driver)
       // Below level 5 the leader places tasks without knowing the declaration.
-      const unmet = unmetNeed(task.spec, abilitiesOf(driver.name, declarationsOf([driver])))
+      const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
       if (unmet !== undefined) return { type: 'refused', why: unmet }
       if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
       const names = this.#options.traffic?.names
