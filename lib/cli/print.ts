@@ -155,18 +155,6 @@ export function age(at: Date, nowMs: number): string {
   return `${Math.floor(seconds / 86_400)}d`
 }
 
-/** `512 B`, `64 MiB`, `7.8 GiB`. */
-export function memory(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  let amount = bytes
-  let unit = 0
-  while (amount >= 1024 && unit < units.length - 1) {
-    amount /= 1024
-    unit += 1
-  }
-  return `${Number(amount.toFixed(1))} ${units[unit]}`
-}
-
 /** Formats a duration in flag syntax: `1m30s`, `500ms`. */
 export function durationText(ms: number): string {
   if (ms === 0) return '0s'

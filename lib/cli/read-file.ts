@@ -1,4 +1,5 @@
-import { type ReadFile, readAtMost } from '../compose/read-at-most.js'
+import type { ReadFile } from '../compose/contents.js'
+import { readAtMost } from '../compose/read-at-most.js'
 import type { Session } from './session.js'
 
 /** After this time the command prints which file it is waiting for. */

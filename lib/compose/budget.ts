@@ -2,8 +2,8 @@
  * One limit on all that reading a stack may expand to. Aliases, `extends`, `include`, env files, variables and port ranges each
  * multiply a small file, so a limit on the file's size alone bounds neither time nor memory.
  */
-import type { Place } from './notes.js'
-import type { Source, SourceList, SourceMap } from './source.js'
+import type { Place } from './note.js'
+import type { Source, SourceList, SourceMap } from './source-tree.js'
 
 /** About 500,000 values, which take a few seconds and 300 MB to print. The largest public stacks use a fiftieth of this. */
 const budgetBytes = 64 * 1024 * 1024

@@ -1,10 +1,10 @@
 /** Reads `build:` of a service. */
 import { resolve } from 'node:path'
 import { type Field, readFlag, readPairs, readText } from './fields.js'
+import type { FileContext } from './file-context.js'
 import { knownBuildKeys } from './keys.js'
 import { type Findings, report } from './notes.js'
 import { defined, fieldAt, mapOf, readLabels, readScalar } from './readers.js'
-import type { FileContext } from './service.js'
 
 export interface BuildSettings {
   /** An absolute directory. */

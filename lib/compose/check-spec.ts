@@ -2,7 +2,8 @@ import { isSkeinError, type SkeinError } from '../base/errors.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Field } from './fields.js'
-import { type Findings, type Note, type Place, pathTo, refuse } from './notes.js'
+import type { Note, Place } from './note.js'
+import { type Findings, pathTo, refuse } from './notes.js'
 import { fieldAt } from './readers.js'
 
 const nameCharsMax = 63

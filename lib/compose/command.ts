@@ -1,6 +1,7 @@
 import { type Field, readTexts, wrong } from './fields.js'
 import { type Findings, refuse, warn } from './notes.js'
-import { isNothing, type Source } from './source.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 import { splitWords } from './words.js'
 
 const expected = 'a command line or a list of its words'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { namespaceLabel } from './deploy-plan.js'
-import type { StackConfig } from './load.js'
+import type { StackConfig } from './loaded-stack.js'
 
 /** What a deploy does with configs before it comes to the services. */
 export interface ConfigPlan<Current> {

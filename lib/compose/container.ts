@@ -5,6 +5,7 @@ import type { RestartPolicy } from '../model/service.js'
 import { readBuild } from './build.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from './fields.js'
+import type { FileContext } from './file-context.js'
 import { type Findings, refuse, report } from './notes.js'
 import {
   defined,
@@ -20,7 +21,6 @@ import {
   type Values,
 } from './readers.js'
 import { seccompFileOf, seccompOptionOf } from './seccomp.js'
-import type { FileContext } from './service.js'
 import { isNothing } from './source.js'
 import { readMount, readTmpfs } from './volumes.js'
 

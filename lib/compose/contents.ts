@@ -1,3 +1,4 @@
+import { isError, messageOf } from '../base/errors.js'
 import type { DecodedText } from './decode-text.js'
 
 /** A file that a stack file refers to, or why it is unreadable. `isAbsent` means that no file exists at that path. */
@@ -20,5 +21,22 @@ export class Contents {
     const content = this.#read.get(path)
     if (content === undefined) this.wanted.add(path)
     return content
+  }
+}
+
+/** Reads at most `bytesMax` bytes from the start of a file. */
+export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
+
+/** For people: why a file could not be read. */
+export function whyUnreadable(error: unknown): string {
+  switch (isError(error) && 'code' in error && error.code) {
+    case 'ENOENT':
+      return 'there is no such file'
+    case 'EACCES':
+      return 'permission denied'
+    case 'EISDIR':
+      return 'it is a directory'
+    default:
+      return messageOf(error)
   }
 }

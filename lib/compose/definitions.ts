@@ -1,7 +1,8 @@
 import { type Field, readFlag, readText, wrong } from './fields.js'
 import { type Findings, pathTo } from './notes.js'
 import { mapOf, type Values } from './readers.js'
-import { isNothing, type Source } from './source.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 
 /** The entries under a top-level key. They are read first, because services earlier in the file may refer to them. */
 export function definitionsOf(

@@ -217,3 +217,6 @@ function countLines(text: string, at: number, end: number): number {
   for (let next = text.indexOf('\n', at); next >= 0 && next < end; next = text.indexOf('\n', next + 1)) lines += 1
   return lines
 }
+
+/** Far above the size limit of a process's environment. */
+export const envFileBytesMax = 4 * 1024 * 1024

@@ -5,8 +5,8 @@ import { type EnvText, readEnvText, readRawEnvText } from './env-file.js'
 import { type Field, readFlag, readMap, readText } from './fields.js'
 import { knownNowhere } from './keys.js'
 import { pathTo } from './notes.js'
-import type { Reading } from './services.js'
-import type { SourceEntry, SourceScalar } from './source.js'
+import type { Reading } from './reading.js'
+import type { SourceEntry, SourceScalar } from './source-tree.js'
 
 /** A variable as an entry of `environment`. */
 type Variable = SourceEntry & { readonly value: SourceScalar }

@@ -3,7 +3,8 @@ import type { KnownKeys } from './keys.js'
 import { parseMemoryBytes } from './memory.js'
 import { nearest } from './nearest.js'
 import { type Findings, pathTo, report } from './notes.js'
-import { isNothing, type Source } from './source.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 
 /** A value with its location in the file. Every reader returns undefined after recording a problem. */
 export interface Field {

@@ -1,11 +1,9 @@
 import { SkeinError } from '../base/errors.js'
+import { type ReadFile, whyUnreadable } from './contents.js'
 import { decodeText } from './decode-text.js'
-import { type EnvNote, problemsOf, readEnvText, valuesOf } from './env-file.js'
+import { type EnvNote, envFileBytesMax, problemsOf, readEnvText, valuesOf } from './env-file.js'
 import type { Environment } from './interpolate.js'
-import { type ReadFile, readAtMost, whyUnreadable } from './read-at-most.js'
-
-/** Far above the size limit of a process's environment. */
-export const envFileBytesMax = 4 * 1024 * 1024
+import { readAtMost } from './read-at-most.js'
 
 /**
  * Reads the file of an option `--env-file`: the same format as `.env` and `env_file` have.

@@ -3,21 +3,20 @@ import { isError, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
 import { refuseUnknown } from '../model/options.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
-import type { ServiceSpec } from '../model/service.js'
-import type { StackBuild } from './build.js'
 import { askModel } from './check-spec.js'
-import { type Content, Contents } from './contents.js'
+import { type Content, Contents, type ReadFile, whyUnreadable } from './contents.js'
 import { decodeText } from './decode-text.js'
+import { envFileBytesMax } from './env-file.js'
 import type { Environment } from './interpolate.js'
 import type { LineBook } from './line-book.js'
-import { envFileBytesMax } from './load-env-file.js'
-import type { StackNetwork } from './networks.js'
-import type { Findings, Note } from './notes.js'
+import type { Stack, StackConfig, StackOutline } from './loaded-stack.js'
+import type { Note } from './note.js'
+import type { Findings } from './notes.js'
 import type { DesiredPayload } from './payloads.js'
 import { printStack } from './print-stack.js'
-import { type ReadFile, readAtMost, readStreamAtMost, whyUnreadable } from './read-at-most.js'
+import { readAtMost, readStreamAtMost } from './read-at-most.js'
 import { textOf } from './services.js'
-import type { SourceMap } from './source.js'
+import type { SourceMap } from './source-tree.js'
 import { type ParsedStack, readStack } from './stack.js'
 import type { StackText } from './stack-source.js'
 import { Variables } from './variables.js'
@@ -31,35 +30,6 @@ export interface LoadStackOptions {
   readonly cwd?: string
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile
-}
-
-/** A config or secret that a deploy creates. */
-export interface StackConfig {
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-  readonly data: Uint8Array
-}
-
-/** A stack file, read and checked: every spec in it would be accepted by a cluster. */
-export interface Stack {
-  readonly name: string
-  /** Absolute path of the first file; `-` for standard input. */
-  readonly file: string
-  readonly services: readonly ServiceSpec[]
-  /** The images to build before the services are written. */
-  readonly builds: readonly StackBuild[]
-  /** The secrets that the stack defines, without external ones. */
-  readonly secrets: readonly StackConfig[]
-  /** The configs that the stack defines, without external ones. */
-  readonly configs: readonly StackConfig[]
-  /** The non-external networks that the services use. A deploy creates missing ones before the services. */
-  readonly networks: readonly StackNetwork[]
-  /** The cluster names of services whose `profiles` are not active. A deploy leaves them unchanged. */
-  readonly leftOut: readonly string[]
-  /** Keys of the Compose specification this version does not carry out, in the file's order. */
-  readonly notHonoured: readonly Note[]
-  /** Valid but possibly surprising input, such as unset variables or limits that are not enforced. */
-  readonly warnings: readonly Note[]
 }
 
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
@@ -95,12 +65,6 @@ export async function loadStack(file: string | readonly string[], options: LoadS
       if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
     }
   return { ...accepted(parsed), ...payloads }
-}
-
-/** A stack without the data of its secrets and configs. */
-export interface StackOutline extends Omit<Stack, 'secrets' | 'configs'> {
-  readonly secrets: readonly Omit<StackConfig, 'data'>[]
-  readonly configs: readonly Omit<StackConfig, 'data'>[]
 }
 
 /** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */

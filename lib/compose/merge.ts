@@ -1,5 +1,6 @@
 /** Merges stack files as Docker's `stack deploy -c a -c b` does: a later file extends and overrides earlier ones. */
-import { entryOf, isNothing, type Source, type SourceEntry, type SourceMap } from './source.js'
+import { entryOf, isNothing } from './source.js'
+import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
 const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy'])

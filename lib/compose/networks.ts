@@ -7,7 +7,8 @@ import { type Field, readFlag, readText, wrong } from './fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from './keys.js'
 import { type Findings, noFindings, refuse, report } from './notes.js'
 import { asField, defined, listOf, mapOf, type Reader, readLabels, readScalar, recordOf, unlessEmpty } from './readers.js'
-import { isNothing, type Source } from './source.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 
 /** A network that the stack defines. A deploy creates it if it does not exist. */
 export interface StackNetwork {

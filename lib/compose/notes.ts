@@ -1,23 +1,5 @@
-import type { Route } from '../model/http-route.js'
 import { Budget } from './budget.js'
-
-/** A message about one location in a stack file. */
-export interface Note {
-  /** Key path: `services.web.deploy.replicas`, `services.web.command[2]`. */
-  readonly path: string
-  /** Line in the file, from 1. */
-  readonly line: number
-  readonly why: string
-  /** Left out for the stack's only or first file. */
-  readonly file?: string
-  /** Set if the note is the reason why Traefik's labels give fewer routes. */
-  readonly withheld?: {
-    /** The host and path of each route that is not made. */
-    readonly keys: readonly string[]
-    /** What the service's `x-skein-routes` must list to serve everything. */
-    readonly routes: readonly Route[]
-  }
-}
+import type { Note, Place } from './note.js'
 
 /** All notes on a stack. Reading continues after a problem, so that one run reports every problem. */
 export interface Findings {
@@ -38,8 +20,6 @@ export function pathTo(parent: string, key: string | number): string {
   if (typeof key === 'number') return `${parent}[${key}]`
   return parent === '' ? key : `${parent}.${key}`
 }
-
-export type Place = Pick<Note, 'path' | 'line'>
 
 /** Records an error that makes the file invalid. */
 export function refuse({ path, line }: Place, why: string, findings: Findings): undefined {

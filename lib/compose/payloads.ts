@@ -6,14 +6,12 @@ import { askModel } from './check-spec.js'
 import { definitionsOf, identityKeys, identityOf } from './definitions.js'
 import { namespaceLabel } from './deploy-plan.js'
 import { type Field, readCount, readText } from './fields.js'
+import type { FileContext, PayloadNames } from './file-context.js'
 import { hostPath } from './mount-text.js'
-import { type Findings, type Place, refuse, report } from './notes.js'
+import type { Place } from './note.js'
+import { type Findings, refuse, report } from './notes.js'
 import { asField, defined, fieldAt, listOf, mapOf, type Reader, readFileMode, readLabels } from './readers.js'
-import type { FileContext } from './service.js'
-import type { Source } from './source.js'
-
-/** Name in the file → name in the cluster. */
-export type PayloadNames = ReadonlyMap<string, string>
+import type { Source } from './source-tree.js'
 
 /** A secret or config that a deploy creates, before its data are read. */
 export interface DesiredPayload {

@@ -3,10 +3,6 @@ import { Socket } from 'node:net'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { isatty, ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
-import { isError, messageOf } from '../base/errors.js'
-
-/** Reads at most `bytesMax` bytes from the start of a file. */
-export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
 
 const newline = 0x0a
 
@@ -45,20 +41,6 @@ export async function readStreamAtMost(
     if (length >= bytesMax || (isLine && chunk.includes(newline))) break
   }
   return Buffer.concat(chunks).subarray(0, bytesMax)
-}
-
-/** For people: why a file could not be read. */
-export function whyUnreadable(error: unknown): string {
-  switch (isError(error) && 'code' in error && error.code) {
-    case 'ENOENT':
-      return 'there is no such file'
-    case 'EACCES':
-      return 'permission denied'
-    case 'EISDIR':
-      return 'it is a directory'
-    default:
-      return messageOf(error)
-  }
 }
 
 async function contentOf(fd: number, bytesMax: number): Promise<Uint8Array> {

@@ -1,9 +1,9 @@
 /** Reads `x-skein-routes:` of a service. */
 import { type Route, shortRoute } from '../model/http-route.js'
 import { readFlag, readMemory, readText } from './fields.js'
+import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'
 import { refuse } from './notes.js'
-import type { PayloadNames } from './payloads.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from './readers.js'
 
 export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {

@@ -11,19 +11,19 @@ import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
 import { deployReader } from './deploy-section.js'
 import { type Field, readDuration, readPairs, readText } from './fields.js'
+import type { FileContext } from './file-context.js'
 import { readHealth } from './health.js'
 import type { Environment } from './interpolate.js'
 import { knownServiceKeys, processRemedies } from './keys.js'
-import { networkUsesOf, type StackNetworks } from './networks.js'
+import { networkUsesOf } from './networks.js'
 import { type Findings, report } from './notes.js'
-import { type PayloadNames, usesOf } from './payloads.js'
+import { usesOf } from './payloads.js'
 import { readPorts, readProcessPorts } from './ports.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from './readers.js'
 import { readDependencies } from './relations.js'
 import { routesReader } from './routes.js'
-import type { Reading } from './services.js'
-import { entryOf, isNothing, type Source } from './source.js'
-import type { StackVolumes } from './volumes.js'
+import { entryOf, isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 
 export interface ServiceContext {
   /** The stack's name: services become `STACK_name` and carry it as a label. */
@@ -32,19 +32,6 @@ export interface ServiceContext {
   readonly dir: string
   /** Variables, also for `environment` keys without a value. */
   readonly env: Environment
-}
-
-/** The file's top-level definitions, and the means to resolve variables and paths. */
-export interface FileContext extends Omit<Reading, 'findings'> {
-  readonly stack: string
-  /** The directory that `~` stands for. */
-  readonly home: string | undefined
-  readonly secrets: PayloadNames
-  readonly configs: PayloadNames
-  readonly networks: StackNetworks
-  readonly volumes: StackVolumes
-  /** What the drivers of the cluster declare. Without it, only the built-in drivers run images. */
-  readonly drivers?: Declarations | undefined
 }
 
 /** The driver of a service, with what is known of it. */

@@ -1,34 +1,17 @@
 /** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
 import { dirname, resolve } from 'node:path'
 import { valueBytes, wholeBytesOf } from './budget.js'
-import type { Content, Contents } from './contents.js'
+import type { Content } from './contents.js'
 import { encodingRemedy } from './decode-text.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownNowhere } from './keys.js'
-import type { LineBook } from './line-book.js'
 import { asMap, mergeServices } from './merge.js'
 import { nearest } from './nearest.js'
-import { type Findings, pathTo } from './notes.js'
-import {
-  entryOf,
-  interpolateSource,
-  isNothing,
-  parseSource,
-  type Source,
-  type SourceEntry,
-  type SourceMap,
-  type SourceScalar,
-} from './source.js'
-import type { Variables } from './variables.js'
-
-/** The state shared while reading the files of one stack. */
-export interface Reading {
-  readonly variables: Variables
-  readonly contents: Contents
-  readonly lines: LineBook
-  readonly findings: Findings
-}
+import { pathTo } from './notes.js'
+import type { Reading } from './reading.js'
+import { entryOf, interpolateSource, isNothing, parseSource } from './source.js'
+import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
 
 /** One file of services. */
 interface Origin {

@@ -2,39 +2,8 @@ import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node,
 import { messageOf } from '../base/errors.js'
 import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
 import { type Findings, pathTo } from './notes.js'
+import type { Source, SourceEntry, SourceScalar } from './source-tree.js'
 import type { Variables } from './variables.js'
-
-/** A YAML document as plain data with line numbers. Anchors and merge keys are already resolved. */
-export type Source = SourceMap | SourceList | SourceScalar
-
-export interface SourceMap {
-  readonly kind: 'map'
-  readonly line: number
-  readonly entries: readonly SourceEntry[]
-}
-
-export interface SourceEntry {
-  readonly key: string
-  /** Line of the key. */
-  readonly line: number
-  readonly value: Source
-  /** Set by the tags `!reset` and `!override`. A merge then discards the value from earlier files. */
-  readonly merge?: 'reset' | 'override'
-}
-
-export interface SourceList {
-  readonly kind: 'list'
-  readonly line: number
-  readonly items: readonly Source[]
-}
-
-export interface SourceScalar {
-  readonly kind: 'scalar'
-  readonly line: number
-  readonly value: string | number | boolean | null
-  /** The text itself; for numbers and booleans as written in the file: `1.10` stays `1.10`. */
-  readonly text: string
-}
 
 /** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
 const characterBytes = 16

@@ -1,7 +1,8 @@
 import type { Contents } from './contents.js'
 import { type EnvText, readEnvText } from './env-file.js'
 import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './interpolate.js'
-import type { Findings, Note } from './notes.js'
+import type { Note } from './note.js'
+import type { Findings } from './notes.js'
 
 /**
  * Looks up a stack file's variables in the shell, then in `.env` in the stack's directory. `.env` is read only when the shell

@@ -8,7 +8,8 @@ import { knownBindKeys, knownMountKeys } from './keys.js'
 import { type Bases, hostPath, type ParsedMount, parseTmpfs, parseVolume, propagations } from './mount-text.js'
 import { type Findings, refuse, report } from './notes.js'
 import { choiceOf, defined, mapOf, readFileMode, readLabels, readScalar, unlessEmpty } from './readers.js'
-import { isNothing, type Source } from './source.js'
+import { isNothing } from './source.js'
+import type { Source } from './source-tree.js'
 
 /** Maps a name in the file to the settings that every mount of the volume carries. */
 export type StackVolumes = ReadonlyMap<string, Pick<VolumeMount, 'source' | 'labels' | 'driver' | 'driverOptions' | 'shared'>>

@@ -3,7 +3,7 @@ import { SkeinError } from '../base/errors.js'
 import { type Route, routeKey } from '../model/http-route.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DeployPlan } from './deploy-plan.js'
-import type { Note } from './notes.js'
+import type { Note } from './note.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the `x-skein-routes` to write */
 export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ readonly spec: ServiceSpec }>): void {

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type Check, type Facts, type Finding, findSafety, limits } from '../../lib/cli/doctor.js'
+import { type Facts, findSafety, limits } from '../../lib/client/doctor/safety.js'
+import type { Check, Finding } from '../../lib/contract/doctor.js'
 import type { Node, NodeLoad } from '../../lib/contract/nodes.js'
 import { lifetimes } from '../../lib/security/authority.js'
 import { renewalWindow } from '../../lib/security/renewal.js'

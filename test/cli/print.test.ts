@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { age, type Column, cut, memory, paintFor, printable, table, widthOf } from '../../lib/cli/print.js'
+import { memory } from '../../lib/base/size-text.js'
+import { age, type Column, cut, paintFor, printable, table, widthOf } from '../../lib/cli/print.js'
 
 interface Row {
   readonly name: string

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
-import type { Finding } from '../../lib/cli/doctor.js'
+import type { Finding } from '../../lib/contract/doctor.js'
 import { connect } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { ReleaseYard, withoutFirstRelease } from './releases.js'

@@ -2,7 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { mergeStacks, withoutResets } from '../../lib/compose/merge.js'
 import { noFindings } from '../../lib/compose/notes.js'
-import { parseSource, type Source, type SourceMap } from '../../lib/compose/source.js'
+import { parseSource } from '../../lib/compose/source.js'
+import type { Source, SourceMap } from '../../lib/compose/source-tree.js'
 
 function sourceOf(text: string): SourceMap {
   const findings = noFindings()

@@ -1,10 +1,11 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { memory } from '../../base/size-text.js'
 import type { RestoredCluster } from '../../offline/restore.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { passphraseOf } from '../passphrase.js'
-import { memory, printable } from '../print.js'
+import { printable } from '../print.js'
 import { dataDir, type Session } from '../session.js'
 
 export function addBackupCommands(program: Command, act: Act): void {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
-import { whyUnreadable } from '../../compose/read-at-most.js'
+import { whyUnreadable } from '../../compose/contents.js'
 import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Filter, List } from '../../contract/objects.js'

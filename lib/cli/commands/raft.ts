@@ -1,11 +1,12 @@
 import { basename, resolve } from 'node:path'
 import type { Command } from 'commander'
+import { memory } from '../../base/size-text.js'
 import type { DumpLine, DumpOptions, RaftDirReport } from '../../offline/inspect-raft.js'
 import type { RaftDirRecovery } from '../../offline/raft-recovery.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
-import { memory, printable } from '../print.js'
+import { printable } from '../print.js'
 import { passphraseIn, type Session } from '../session.js'
 
 export function addRaftCommands(program: Command, act: Act): void {

@@ -1,12 +1,12 @@
 /** `skein rollout …` and `skein service rollback`. */
 import type { Command } from 'commander'
+import { ServiceOutcomes } from '../../client/waiting/service-outcomes.js'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Service } from '../../contract/service-state.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
 import type { Session } from '../session.js'
-import { ServiceOutcomes } from './service-outcomes.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, act: Act): void {

@@ -3,8 +3,9 @@ import { basename, resolve } from 'node:path'
 import type { OptionValues } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
+import { withImagePinned } from '../../client/stacks/images.js'
+import type { ReadFile } from '../../compose/contents.js'
 import { loadEnvFile } from '../../compose/load-env-file.js'
-import type { ReadFile } from '../../compose/read-at-most.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { ExitCode } from '../exit-codes.js'
 import { fileReader } from '../read-file.js'
@@ -12,7 +13,6 @@ import { changeSpec } from '../service-spec/change.js'
 import { changesFrom, modes } from '../service-spec/options.js'
 import type { Session } from '../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
-import { withImagePinned } from './stack-images.js'
 
 export interface SpecFlags extends OptionValues, WaitOptions {
   readonly name?: string

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../base/errors.js'
+import { withImagePinned } from '../../client/stacks/images.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../plan-text.js'
@@ -11,7 +12,6 @@ import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
 import type { Session } from '../session.js'
 import { readEnvFiles, type SpecFlags, specFrom } from './service-create.js'
 import { waitFor } from './service-wait.js'
-import { withImagePinned } from './stack-images.js'
 
 /**
  * Reads `update SERVICE --flag … -- COMMAND…` and `update --name SERVICE --flag … COMMAND…`. In the second, flags end where the new command

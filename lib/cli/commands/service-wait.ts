@@ -1,12 +1,12 @@
 /** Waits for changed services and prints the result. */
 import { type ChangeKind, goalAfter } from '../../client/follow/goals.js'
+import { addressesOf, addressLines } from '../../client/waiting/addresses.js'
+import { sayImageVolumes } from '../../client/waiting/image-volumes.js'
+import { ServiceOutcomes } from '../../client/waiting/service-outcomes.js'
+import { sayUnreachableNames } from '../../client/waiting/unreachable-names.js'
 import type { Service } from '../../contract/service-state.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
-import { addressesOf, addressLines } from './addresses.js'
-import { ServiceOutcomes } from './service-outcomes.js'
-import { sayImageVolumes } from './stack-data.js'
-import { sayUnreachableNames } from './stack-names.js'
 
 export interface WaitOptions {
   readonly detach?: boolean

@@ -1,9 +1,9 @@
 /** Shows what `skein deploy` will change, and asks. */
 import { SkeinError } from '../../base/errors.js'
+import type { PreparedDeploy } from '../../client/stacks/prepare.js'
 import { commandText } from '../print.js'
 import { differences } from '../service-spec/differences.js'
 import type { Session } from '../session.js'
-import type { PreparedDeploy } from './stack-prepare.js'
 
 /** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
 export async function confirm(

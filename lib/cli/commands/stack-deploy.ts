@@ -1,18 +1,19 @@
 /** `skein stack deploy` and `skein deploy`: compare a stack with its files, and carry out the difference. */
-import type { Stack } from '../../compose/load.js'
+
+import { withImagesBuilt } from '../../client/stacks/images.js'
+import { removeOutdated } from '../../client/stacks/payloads.js'
+import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from '../../client/stacks/prepare.js'
+import { StackServices } from '../../client/stacks/service-writer.js'
+import { addressesOf, addressLines } from '../../client/waiting/addresses.js'
+import { reserveData, sayImageVolumes } from '../../client/waiting/image-volumes.js'
+import { ServiceOutcomes } from '../../client/waiting/service-outcomes.js'
+import { sayUnreachableNames } from '../../client/waiting/unreachable-names.js'
+import type { Stack } from '../../compose/loaded-stack.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Session } from '../session.js'
-import { addressesOf, addressLines } from './addresses.js'
-import { ServiceOutcomes } from './service-outcomes.js'
 import { confirm } from './stack-confirm.js'
-import { reserveData, sayImageVolumes } from './stack-data.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
-import { withImagesBuilt } from './stack-images.js'
-import { sayUnreachableNames } from './stack-names.js'
-import { removeOutdated } from './stack-payloads.js'
 import { refuseChangedStack } from './stack-plan.js'
-import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
-import { StackServices } from './stack-services.js'
 
 export interface DeployFlags extends FileFlags, PrepareFlags {
   readonly detach?: boolean

@@ -1,12 +1,12 @@
 /** `skein stack plan`: what a deploy would do. Changes nothing. */
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
+import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from '../../client/stacks/prepare.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../plan-text.js'
 import type { Session } from '../session.js'
 import { definitionLines } from './stack-confirm.js'
 import { type FileFlags, readStackFiles } from './stack-files.js'
-import { type PreparedDeploy, type PrepareFlags, prepareDeploy } from './stack-prepare.js'
 
 export async function planStack(
   session: Session,

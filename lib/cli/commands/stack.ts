@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { removeInOrder } from '../../client/stacks/remove.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { List } from '../../contract/objects.js'
 import type { Config, Secret } from '../../contract/payloads.js'
@@ -14,7 +15,6 @@ import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
 import type { DeployFlags } from './stack-deploy.js'
 import { addFileOptions, printConfig } from './stack-files.js'
-import { removeInOrder } from './stack-removal.js'
 import { compare, inSlotOrder, taskColumns } from './task.js'
 
 export function addStackCommands(program: Command, act: Act): void {

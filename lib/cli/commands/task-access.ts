@@ -2,13 +2,14 @@
 import type { Command } from 'commander'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
+import { memory } from '../../base/size-text.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Task } from '../../contract/tasks.js'
 import type { UnitStats } from '../../drivers/driver.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { type Column, memory, printable } from '../print.js'
+import { type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
 
 interface ExecFlags {

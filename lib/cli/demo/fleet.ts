@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../base/errors.js'
-import type { LinkOrder } from './peer-process.js'
+import type { LinkOrder } from './link-order.js'
 import { descendantsOf, isRunning, type ProcessId } from './processes.js'
 
 /** The line that `skein up --invite --format json` prints when the peer is ready. */

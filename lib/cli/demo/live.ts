@@ -5,7 +5,8 @@ import type { Task } from '../../contract/tasks.js'
 import { Fleet, type Machine } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
 import { drawPicture, type Place, paint } from './screen.js'
-import { type DemoCluster, deployWeb, foundCluster } from './story.js'
+import type { DemoCluster } from './stage.js'
+import { deployWeb, foundCluster } from './story.js'
 import { describeCounts, Traffic } from './traffic.js'
 
 const refreshMs = 250

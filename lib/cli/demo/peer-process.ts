@@ -7,12 +7,7 @@ import { everybody, LinkFaults, WsTransport } from '../../overlay/transport/inde
 import { createPeerOver } from '../../peer/peer.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliWorld } from '../system.js'
-
-/** Silences or heals the links to the named peers. An empty list means all peers. */
-export interface LinkOrder {
-  readonly links: 'silent' | 'healed'
-  readonly names: readonly string[]
-}
+import type { LinkOrder } from './link-order.js'
 
 const faults = new LinkFaults()
 const network = {

@@ -3,7 +3,7 @@
 import { isSkeinError } from '../../base/errors.js'
 import type { Cluster } from '../../contract/cluster.js'
 import { allAnswer, running, since } from './observe.js'
-import type { Stage } from './story.js'
+import type { Stage } from './stage.js'
 
 const service = 'demo_web'
 /** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */

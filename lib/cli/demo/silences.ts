@@ -2,7 +2,7 @@
 import { connect } from '../../client/connect.js'
 import type { Fleet, Machine } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
-import type { DemoCluster, Stage } from './story.js'
+import type { DemoCluster, Stage } from './stage.js'
 
 /** How long a machine is cut off: enough for an election, less than a node may be silent before its tasks move. */
 const silenceMs = 4_000

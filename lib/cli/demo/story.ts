@@ -7,26 +7,8 @@ import { Fleet } from './fleet.js'
 import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
 import { playRollouts } from './rollouts.js'
 import { playSilences } from './silences.js'
+import type { DemoCluster, Stage, StoryTimes } from './stage.js'
 import { describeCounts, type RequestCounts, Traffic } from './traffic.js'
-
-export type DemoCluster = Cluster & AsyncDisposable
-
-/** Milliseconds from the event named to the state named; undefined while it has not been reached. */
-export interface StoryTimes {
-  leader?: number
-  allRunning?: number
-  newLeaderAfterKill?: number
-  healedAfterLeaderKill?: number
-  rejoined?: number
-  newLeaderAfterSilence?: number
-  settledAfterManagerHealed?: number
-  settledAfterWorkerHealed?: number
-  healedAfterWorkerKill?: number
-  scaledUp?: number
-  scaledDown?: number
-  updated?: number
-  rolledBack?: number
-}
 
 export interface Check {
   readonly name: string
@@ -129,15 +111,6 @@ export async function playStory(
     why: left.map(({ pid }) => `process ${pid} still runs`).join(', '),
   })
   return { checks, ms, requests: traffic.total }
-}
-
-/** The state that all steps of the story share. */
-export interface Stage {
-  readonly fleet: Fleet
-  readonly cluster: DemoCluster
-  readonly ms: StoryTimes
-  /** Runs, prints and records a check. `claim` returns the reason for a failure, or undefined. @throws {CheckFailed} */
-  check(name: string, claim: () => Promise<string | undefined>): Promise<void>
 }
 
 async function playOn(

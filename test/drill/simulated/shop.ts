@@ -2,7 +2,8 @@
 import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { loadStack, type Stack } from '../../../lib/compose/load.js'
+import { loadStack } from '../../../lib/compose/load.js'
+import type { Stack } from '../../../lib/compose/loaded-stack.js'
 import type { ServiceSpec } from '../../../lib/model/service.js'
 import { noteLabel, type Server } from './programs.js'
 

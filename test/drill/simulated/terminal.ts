@@ -11,7 +11,7 @@ import { type DeployFlags, deployStack } from '../../../lib/cli/commands/stack-d
 import { addVolumeCommands } from '../../../lib/cli/commands/volume.js'
 import type { CliWorld } from '../../../lib/cli/world.js'
 import { clusterOver } from '../../../lib/client/cluster.js'
-import type { Stack } from '../../../lib/compose/load.js'
+import type { Stack } from '../../../lib/compose/loaded-stack.js'
 import type { Cluster } from '../../../lib/contract/cluster.js'
 import type { ControlCaller } from '../../../lib/contract/control.js'
 import { callerOver } from './caller.js'

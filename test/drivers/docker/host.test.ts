@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { findHosts } from '../../../lib/cli/doctor-hosts.js'
+import { findHosts } from '../../../lib/client/doctor/hosts.js'
 import { findSuspects, forwardRemedy, inputRemedy } from '../../../lib/drivers/docker/host/nftables.js'
 import { planOptions, planServers, readMachineDns } from '../../../lib/drivers/docker/host-dns.js'
 

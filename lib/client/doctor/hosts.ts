@@ -1,6 +1,8 @@
 /** Turns the reports of container hosts into findings. These are warnings, because an upgrade must not wait for them. Pure. */
-import type { HostReport } from '../contract/nodes.js'
-import { type Finding, listOf } from './doctor.js'
+
+import type { Finding } from '../../contract/doctor.js'
+import type { HostReport } from '../../contract/nodes.js'
+import { listOf } from './safety.js'
 
 const fine = {
   rights: 'the engine, names and port 80 may be used',

@@ -1,7 +1,7 @@
+import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
 import { firewallWords } from '../../model/driver-status.js'
 import { hasOwnAddress } from '../../model/port.js'
-import type { Session } from '../session.js'
 
 interface Placed {
   readonly name: string

@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs'
 import { SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
+import type { Session } from '../../cli/session.js'
 import type { StackBuild } from '../../compose/build.js'
-import type { Stack } from '../../compose/load.js'
+import type { Stack } from '../../compose/loaded-stack.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ServiceSpec } from '../../model/service.js'
-import type { Session } from '../session.js'
-import { warnOnce } from './stack-data.js'
+import { warnOnce } from '../waiting/image-volumes.js'
 
 /**
  * The builds that a deploy will run. Stack files are often copied without their sources, so a named image is pulled instead.

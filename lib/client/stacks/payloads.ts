@@ -1,14 +1,14 @@
 /** The secrets and configs of a deploy. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { Session } from '../../cli/session.js'
 import { type ConfigPlan, configPlan } from '../../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../../compose/generations.js'
-import type { Stack, StackConfig } from '../../compose/load.js'
+import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Secret } from '../../contract/payloads.js'
 import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
-import type { Session } from '../session.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
 

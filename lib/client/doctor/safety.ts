@@ -4,23 +4,13 @@
  * A finding is `stop` only if stopping would cause a problem or prevent its repair. A worker's problem blocks stopping that
  * worker, but no other peer.
  */
-import type { CertificateAuthority } from '../contract/authority.js'
-import type { Node, NodeLoad } from '../contract/nodes.js'
-import type { Status } from '../contract/status.js'
-import type { HostProblem } from '../drivers/engine-store.js'
-import { findLevel, softwareOf } from '../model/level.js'
-import { memory } from './print.js'
 
-export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
-
-export interface Finding {
-  readonly check: Check | HostProblem['check'] | 'services'
-  /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
-  readonly state: 'fine' | 'watch' | 'stop'
-  readonly text: string
-  /** What to do; absent where all is fine. */
-  readonly remedy?: string
-}
+import { memory } from '../../base/size-text.js'
+import type { CertificateAuthority } from '../../contract/authority.js'
+import type { Check, Finding } from '../../contract/doctor.js'
+import type { Node, NodeLoad } from '../../contract/nodes.js'
+import type { Status } from '../../contract/status.js'
+import { findLevel, softwareOf } from '../../model/level.js'
 
 export interface Facts {
   readonly status: Status

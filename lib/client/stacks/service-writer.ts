@@ -4,16 +4,16 @@
  */
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { goalAfter, type ServiceGoal } from '../../client/follow/goals.js'
+import { followAll, throwFirstFailure } from '../../cli/progress.js'
+import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
-import { followAll, throwFirstFailure } from '../progress.js'
-import type { Session } from '../session.js'
-import type { ServiceOutcomes } from './service-outcomes.js'
-import type { PreparedDeploy } from './stack-prepare.js'
-import { removeInOrder, waitUntilEnded } from './stack-removal.js'
+import { goalAfter, type ServiceGoal } from '../follow/goals.js'
+import type { ServiceOutcomes } from '../waiting/service-outcomes.js'
+import type { PreparedDeploy } from './prepare.js'
+import { removeInOrder, waitUntilEnded } from './remove.js'
 
 export type ServiceStep = 'created' | 'updated' | 'unchanged' | 'removed'
 

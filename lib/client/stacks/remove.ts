@@ -1,8 +1,9 @@
 /** Removes services of a stack, each after the services that depend on it. */
+
+import { awayText, followAll, throwFirstFailure } from '../../cli/progress.js'
+import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
 import { resolveDependency } from '../../model/order.js'
-import { awayText, followAll, throwFirstFailure } from '../progress.js'
-import type { Session } from '../session.js'
 
 /**
  * Resolves with a line for each service whose processes have ended. With `detach` the last services are not waited for. The

@@ -1,8 +1,8 @@
 /** What a deploy does and says about the data of its services. */
 import { isSkeinError } from '../../base/errors.js'
+import type { Session } from '../../cli/session.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { unboundAction } from '../../model/volume.js'
-import type { Session } from '../session.js'
 
 /** Runs before the first write, so that a volume that is on several nodes stops the whole deploy. */
 export async function reserveData(session: Session, specs: readonly ServiceSpec[]): Promise<void> {

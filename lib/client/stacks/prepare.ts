@@ -1,9 +1,10 @@
 /** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
+import type { Session } from '../../cli/session.js'
 import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
 import { withGenerations } from '../../compose/generations.js'
-import type { Stack } from '../../compose/load.js'
+import type { Stack } from '../../compose/loaded-stack.js'
 import { inStartOrder } from '../../compose/relations.js'
 import { refuseLostRoutes } from '../../compose/withheld-routes.js'
 import type { Service } from '../../contract/service-state.js'
@@ -12,9 +13,8 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import { refuseModeChange } from '../../model/resolve-mode.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
-import type { Session } from '../session.js'
-import { possibleBuilds, withImagesPinned } from './stack-images.js'
-import { type PayloadPlan, planPayloads } from './stack-payloads.js'
+import { possibleBuilds, withImagesPinned } from './images.js'
+import { type PayloadPlan, planPayloads } from './payloads.js'
 
 export interface PrepareFlags {
   readonly prune?: boolean

@@ -1,6 +1,7 @@
 /** Where a user reaches the published ports of services. */
+
+import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
-import type { Session } from '../session.js'
 
 /** Ports on which well-known servers do not speak HTTP. */
 const schemes: Readonly<Record<number, string>> = {

@@ -1,11 +1,12 @@
 /** Names the services that lack tasks, with the reason that `skein task why` gives. These are warnings, because the stop of a peer may be the cure. */
 
-import { SkeinError } from '../base/errors.js'
-import type { Call } from '../contract/call.js'
-import type { Cluster } from '../contract/cluster.js'
-import type { Service } from '../contract/service-state.js'
-import type { Task } from '../contract/tasks.js'
-import { type Finding, listOf } from './doctor.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
+import type { Cluster } from '../../contract/cluster.js'
+import type { Finding } from '../../contract/doctor.js'
+import type { Service } from '../../contract/service-state.js'
+import type { Task } from '../../contract/tasks.js'
+import { listOf } from './safety.js'
 
 /** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
 const explainedMax = 5

@@ -1,14 +1,14 @@
 /** Waits for changed services, and keeps what became of each, so that the output describes the end also after a failure. */
 
 import { limited } from '../../base/limited.js'
-import { goalAfter, type ServiceGoal } from '../../client/follow/goals.js'
+import { exitCodeOf, exitCodes } from '../../cli/exit-codes.js'
+import { FailureInJson, jsonFailure } from '../../cli/failure.js'
+import { awayText, convergedText, followAll, type Outcome, throwFirstFailure } from '../../cli/progress.js'
+import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Goal } from '../../contract/watch.js'
 import { isUnderWay } from '../../model/rollout.js'
-import { exitCodeOf, exitCodes } from '../exit-codes.js'
-import { FailureInJson, jsonFailure } from '../failure.js'
-import { awayText, convergedText, followAll, type Outcome, throwFirstFailure } from '../progress.js'
-import type { Session } from '../session.js'
+import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 
 /** The last reading has its own deadline, because `--timeout` may be used up. It ends before an aborted command is given up. */
 const readWithinMs = 800

@@ -1,0 +1,33 @@
+/** A YAML file as a tree whose values know their lines. */
+
+/** A YAML document as plain data with line numbers. Anchors and merge keys are already resolved. */
+export type Source = SourceMap | SourceList | SourceScalar
+
+export interface SourceMap {
+  readonly kind: 'map'
+  readonly line: number
+  readonly entries: readonly SourceEntry[]
+}
+
+export interface SourceEntry {
+  readonly key: string
+  /** Line of the key. */
+  readonly line: number
+  readonly value: Source
+  /** Set by the tags `!reset` and `!override`. A merge then discards the value from earlier files. */
+  readonly merge?: 'reset' | 'override'
+}
+
+export interface SourceList {
+  readonly kind: 'list'
+  readonly line: number
+  readonly items: readonly Source[]
+}
+
+export interface SourceScalar {
+  readonly kind: 'scalar'
+  readonly line: number
+  readonly value: string | number | boolean | null
+  /** The text itself; for numbers and booleans as written in the file: `1.10` stays `1.10`. */
+  readonly text: string
+}
