@@ -10,6 +10,7 @@ export { connect, writeBackup } from './client/index.js'
 export type { BackupOptions } from './contract/backup.js'
 export type { Call, WaitingCall } from './contract/call.js'
 export type { Client, Cluster } from './contract/cluster.js'
+export type { Diagnosis, DoctorOptions, Finding } from './contract/doctor.js'
 export type { ClusterEvent, EventOptions } from './contract/events.js'
 export type { BuildOptions, BuildSpec, BuiltImage, Images, LoginSpec, Registries, Registry } from './contract/images.js'
 export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './contract/jobs.js'
@@ -56,10 +57,38 @@ export type { ServiceVersion } from './contract/rollouts.js'
 export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
 export type { ReplaceOptions, Services } from './contract/services.js'
+export type {
+  DeployOptions,
+  DeployResult,
+  PlanOptions,
+  RemovedStack,
+  RemoveStackOptions,
+  StackChange,
+  StackDetails,
+  StackDiff,
+  StackEvent,
+  StackFromFiles,
+  StackFromText,
+  StackNotes,
+  StackPlan,
+  StackSource,
+  StackSummary,
+  Stacks,
+} from './contract/stacks.js'
 export type { Status } from './contract/status.js'
 export type { Task, Tasks, Why } from './contract/tasks.js'
 export type { SubscribeOptions, Subscription, Topics } from './contract/topics.js'
 export type { Volume, VolumeCopy, Volumes } from './contract/volumes.js'
+export type {
+  GoalOutcome,
+  LongCall,
+  NamedGoal,
+  Remark,
+  ServiceOutcome,
+  ServiceWaitEvent,
+  ServiceWaitOptions,
+  WaitEvent,
+} from './contract/waiting.js'
 export type {
   Change,
   Followed,

@@ -27,7 +27,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'overlay/datagram': ['base', 'model', 'overlay/transport'],
   store: ['base', 'model', 'wire', 'storage', 'raft/runner'],
   backup: ['base', 'model', 'wire', 'security', 'store'],
-  contract: ['base', 'model', 'wire', 'security', 'drivers'],
+  contract: ['base', 'model', 'wire', 'security', 'drivers', 'compose'],
   client: [
     'base',
     'model',

@@ -7,8 +7,13 @@ export interface ErrorDetail {
   ERR_SKEIN_INVALID_OPTION: { readonly option: string; readonly got?: unknown }
   /** A service spec or another object is malformed; `path` is the key path inside it. */
   ERR_SKEIN_INVALID_SPEC: { readonly path: string; readonly got?: unknown }
-  /** A stack file could not be read, parsed or understood. */
-  ERR_SKEIN_INVALID_STACK: { readonly file: string; readonly path?: string; readonly line?: number }
+  /** A stack file could not be read, parsed or understood. `problems` lists the first 200; the other fields repeat the first. */
+  ERR_SKEIN_INVALID_STACK: {
+    readonly file: string
+    readonly path?: string
+    readonly line?: number
+    readonly problems?: readonly { readonly file: string; readonly line: number; readonly path: string; readonly why: string }[]
+  }
   /** No object has this name, id or id prefix (six characters or more). */
   ERR_SKEIN_NOT_FOUND: { readonly kind: string; readonly ref: string }
   /** The reference is a prefix of several ids. */

@@ -1,126 +1,64 @@
-/** Waits until changes are done, several at once, with progress on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
+/** Shows the events of a call that waits, on stderr. Ctrl-C stops the waiting; what was asked for goes on. */
 
 import { isSkeinError } from '../base/errors.js'
 import { visibleMessage } from '../base/visible.js'
-import type { Goal, Progress } from '../contract/watch.js'
-import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
+import type { GoalOutcome, LongCall, NamedGoal, Remark, WaitEvent } from '../contract/waiting.js'
+import { exitCodeOf, exitCodes } from './exit-codes.js'
 import { codeOf } from './failure.js'
 import { Block, Lines, type View } from './progress-view.js'
 import type { Session } from './session.js'
 
-/** A goal with its display name. The goal itself has only an id. */
-export interface Awaited {
-  readonly name: string
-  readonly goal: Goal
-}
-
-/** The result of waiting for one goal. */
-export interface Outcome {
-  readonly name: string
-  /** Undefined on success. */
-  readonly error: Error | undefined
-  readonly running: number
-  readonly desired: number
-  /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
-  readonly away: readonly string[]
-  /** Why each slot that has no node has none. */
-  readonly unplaced: readonly string[]
-  readonly tookMs: number
-}
-
-/** With several failures, the earliest of these codes is the command's. The order of the services never decides. */
-const precedence: readonly ExitCode[] = [
-  exitCodes.exhausted,
-  exitCodes.rolledBack,
-  exitCodes.failed,
-  exitCodes.usage,
-  exitCodes.unreachable,
-  exitCodes.timedOut,
-]
-
-/**
- * Follows everything at once until each is done or has failed. Outcomes are in the order of `awaited`.
- * @throws {SkeinError} ERR_SKEIN_ABORTED
- */
-export async function followAll(
-  session: Session,
-  awaited: readonly Awaited[],
-  onOutcome?: (outcome: Outcome) => void,
-): Promise<readonly Outcome[]> {
+/** The options of a long call: the command's signal and time limit, and a listener that prints. */
+export function shownCall(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
   const { world, output, signal, remainingMs } = session
-  const startMs = world.clock.now()
-  const nameOf = new Map(awaited.map(({ name, goal }) => [keyOf(goal), name]))
-  const outcomes = new Map<string, Outcome>()
-  const view: View | undefined = output.options.quiet ? undefined : world.stderr.isTTY ? new Block(session) : new Lines(session)
-  const cluster = await session.cluster()
-  const limits = { signal, ...(remainingMs === undefined ? {} : { timeoutMs: remainingMs }) }
-  try {
-    for await (const followed of cluster.follow(
-      awaited.map(({ goal }) => goal),
-      limits,
-    )) {
-      signal.throwIfAborted() // an abort is not a failure of the goal
-      const { goal, state, progress } = followed
-      const name = nameOf.get(keyOf(goal)) ?? keyOf(goal)
-      if (progress !== undefined) view?.show(name, progress)
-      if (state === 'under way') continue
-      const error = state === 'failed' ? followed.error : undefined
-      const outcome = outcomeOf(name, progress, error, Math.round(world.clock.now() - startMs))
-      outcomes.set(keyOf(goal), outcome)
-      onOutcome?.(outcome)
-    }
-    signal.throwIfAborted() // an aborted stream may end without an error
-  } catch (error) {
-    if (signal.aborted) for (const each of awaited) if (!outcomes.has(keyOf(each.goal))) output.say(goesOn(each))
-    throw error
-  } finally {
-    view?.end()
+  let view: View | undefined
+  const onProgress = (event: WaitEvent): void => {
+    if (event.type === 'waiting') view = output.options.quiet ? undefined : new (world.stderr.isTTY ? Block : Lines)(session)
+    else if (event.type === 'progress') view?.show(event.name, event.progress)
+    else if (event.type === 'waited') {
+      view?.end()
+      const timedOut = event.outcomes.filter(({ error }) => exitCodeOf(error) === exitCodes.timedOut)
+      for (const each of signal.aborted ? event.open : timedOut) output.say(goesOn(each))
+    } else if (event.type === 'unmet') sayUnmet(session, event.outcomes, event.errors)
+    else sayRemark(session, event)
   }
-  for (const each of awaited)
-    if (exitCodeOf(outcomes.get(keyOf(each.goal))?.error) === exitCodes.timedOut) output.say(goesOn(each))
-  return awaited.flatMap(({ goal }) => outcomes.get(keyOf(goal)) ?? [])
+  return { signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }), onProgress }
 }
 
-/**
- * Throws the first failure and prints the others.
- * @throws {SkeinError} ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED
- */
-export function throwFirstFailure({ output }: Pick<Session, 'output'>, outcomes: readonly Outcome[]): void {
-  const rankOf = (error: Error): number => precedence.indexOf(exitCodeOf(error))
-  const failures = outcomes.flatMap(({ error }) => error ?? []).sort((a, b) => rankOf(a) - rankOf(b))
-  for (const error of failures)
+const imageWarnings = new WeakMap<Session, Set<string>>()
+
+export function sayRemark(session: Session, { type, about, text, details = [] }: Remark): void {
+  if (type === 'warning' && about === 'image') {
+    // A command may learn the same fact when it resolves an image, and again when it waits.
+    const said = imageWarnings.get(session) ?? new Set()
+    if (said.has(text)) return
+    imageWarnings.set(session, said.add(text))
+  }
+  // The note about `prune` begins with the name of that option.
+  const prefix = type === 'warning' ? 'warning: ' : about === 'prune' ? '--' : ''
+  if (about === 'stale') session.output.sayStale()
+  else session.output.say([`${prefix}${text}`, ...details.map((line) => `  ${line}`)])
+}
+
+/** Prints what has worked, and all failures except the first, which is the command's own. */
+function sayUnmet({ output }: Session, outcomes: readonly GoalOutcome[], errors: readonly Error[]): void {
+  for (const each of outcomes) if (each.error === undefined && each.goal.type === 'converged') output.say(reachedText(each))
+  for (const error of errors)
     if (isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') && error.detail.task !== undefined && !isRejected(error.detail.task))
       output.say(`logs of the failing task: skein task logs ${taskRef(error.detail.task)}`)
-  const [first, ...others] = failures
-  if (first === undefined) return
-  for (const error of others) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
-  throw first
+  for (const error of errors.slice(1)) output.say(visibleMessage(`✖ ${codeOf(error)}: ${error.message}`).split('\n'))
 }
 
-export function convergedText(
-  name: string,
-  { running, desired, tookMs }: Pick<Outcome, 'running' | 'desired' | 'tookMs'>,
-): string {
-  return `✔ ${name} converged: ${running}/${desired} in ${(tookMs / 1000).toFixed(1)}s`
+/** The line for a service that has converged, or whose processes have ended. */
+export function reachedText({ name, goal, running, desired, tookMs, away }: GoalOutcome): string {
+  const what =
+    goal.type === 'converged'
+      ? ` converged: ${running}/${desired} in ${(tookMs / 1000).toFixed(1)}s`
+      : ': its processes have ended'
+  return `✔ ${name}${what}${away.length === 0 ? '' : `; not waited for, since their nodes are down: ${away.join(', ')}`}`
 }
 
-export function awayText({ away }: Outcome): string {
-  return away.length === 0 ? '' : `; not waited for, since their nodes are down: ${away.join(', ')}`
-}
-
-function outcomeOf(name: string, progress: Progress | undefined, error: Error | undefined, tookMs: number): Outcome {
-  const { running = 0, desired = 0, away = [], slots = [] } = progress ?? {}
-  const unplaced = slots.flatMap(({ slot, state, why }) =>
-    state === 'pending' && progress?.phase === 'converged' ? [`${name}.${slot} has no node: ${why}`] : [],
-  )
-  return { name, error, running, desired, away: away.map((task) => task.name), unplaced, tookMs }
-}
-
-function keyOf(goal: Goal): string {
-  return `${goal.type} ${goal.type === 'drained' ? goal.node : goal.service}`
-}
-
-function goesOn({ name, goal }: Awaited): string {
+function goesOn({ name, goal }: NamedGoal): string {
   switch (goal.type) {
     case 'converged':
       return `${name} goes on by itself; nothing is undone (skein service ps ${name})`

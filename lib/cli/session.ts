@@ -124,13 +124,13 @@ export class Session implements AsyncDisposable {
     }
   }
 
-  /** Runs work that must not be left half done. Only a second signal ends the command before it. */
-  async repairing(work: () => Promise<void>): Promise<void> {
-    this.#repair = work()
-    try {
-      await this.#repair
-    } finally {
+  /** Marks work that must not be left half done, until the returned function is called. Only a second signal ends the command before. */
+  beginRepair(): () => void {
+    const repair = deferred<void>()
+    this.#repair = repair.promise
+    return () => {
       this.#repair = undefined
+      repair.resolve()
     }
   }
 

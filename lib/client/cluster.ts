@@ -13,7 +13,6 @@ import type { NetworkSpec } from '../contract/networks.js'
 import type { Node } from '../contract/nodes.js'
 import type { PayloadSpec } from '../contract/payloads.js'
 import type { Service } from '../contract/service-state.js'
-import type { Services } from '../contract/services.js'
 import type { Goal, WatchOptions } from '../contract/watch.js'
 import type { LogOptions } from '../drivers/driver.js'
 import { holdMsMax } from '../model/http-route.js'
@@ -35,6 +34,8 @@ import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
 import { topicsOver } from './topics/topics.js'
 import { addressesOf } from './why.js'
+import type { PlainCalls } from './workflow.js'
+import { withWorkflows } from './workflows.js'
 
 /** Attempts that `services.update` makes when the spec is changed concurrently. */
 const updateTriesMax = 10
@@ -96,7 +97,7 @@ export function clusterOver(
     refuseUnknown(name, o, ['follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
     return caller.stream('logs', readStreamParams('logs', logRequest(which, o), name), o?.signal)
   }
-  const services: Services = {
+  const services: PlainCalls['services'] = {
     create: (spec, o) => changed(o, () => call('services.create', { spec }, o, waiting)),
     ensure: (spec, o) => changed(o, () => call('services.ensure', { spec }, o, waiting)),
     get: (ref, o) => call('services.get', { ref }, o),
@@ -165,7 +166,7 @@ export function clusterOver(
     logs: (ref, o, ...extra) => logs('services.logs', { service: ref }, o, extra),
     endpoints: (ref, o) => call('services.endpoints', { ref }, o),
   }
-  return {
+  const plain: PlainCalls = {
     services,
     jobs: jobsOver({ caller, clock, services }),
     tasks: {
@@ -272,6 +273,7 @@ export function clusterOver(
     ca: { show: (o) => call('ca.show', {}, o), rotate: (o) => call('ca.rotate', {}, o) },
     backup: (o) => backup(caller, o),
   }
+  return withWorkflows(plain, clock, logger)
 }
 
 /** Options of calls that may wait. */

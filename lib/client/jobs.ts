@@ -8,16 +8,16 @@ import { headOf } from '../contract/call-options.js'
 import type { ControlCaller } from '../contract/control.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../contract/jobs.js'
 import type { Service } from '../contract/service-state.js'
-import type { Services } from '../contract/services.js'
 import { oneOffLabel } from '../model/one-off.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid, plainData } from '../model/validate.js'
 import { LogPosition } from './connection/log-position.js'
+import type { PlainCalls } from './workflow.js'
 
 interface JobsWorld {
   readonly caller: ControlCaller
   readonly clock: Clock
-  readonly services: Services
+  readonly services: PlainCalls['services']
 }
 
 /** Half of Linux's limit for one variable. */

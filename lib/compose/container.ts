@@ -1,8 +1,10 @@
 /** The keys of a service that apply to containers only. */
+
 import { resolve } from 'node:path'
 import type { ContainerSettings } from '../model/container.js'
 import type { RestartPolicy } from '../model/service.js'
 import { readBuild } from './build.js'
+import { lacksDirectory } from './enclosure.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
@@ -27,7 +29,7 @@ import { readMount, readTmpfs } from './volumes.js'
 export type ContainerValues = Values<ReturnType<typeof containerKeys>>
 
 export function containerKeys(context: FileContext) {
-  const { lines, volumes, home } = context
+  const { lines, volumes, home, enclosure } = context
   return {
     image: readText,
     build: (field, findings) => readBuild(field, context, findings),
@@ -64,7 +66,15 @@ export function containerKeys(context: FileContext) {
     ipc: readNamespace,
     links: listOf(readText),
     expose: listOf(readScalar), // needs no setting: all ports are open to the service's networks
-    volumes: listOf((field, findings) => readMount(field, volumes, { dir: lines.dirOf(field.line), home }, findings)),
+    volumes: listOf((field, findings) => {
+      const mount = readMount(
+        field,
+        volumes,
+        { dir: enclosure?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
+        findings,
+      )
+      return mount?.type === 'bind' && lacksDirectory(mount.source, field, enclosure, findings) ? undefined : mount
+    }),
     tmpfs: oneOrListOf(readTmpfs),
     restart: readRestart,
     scale: readCount,

@@ -44,12 +44,17 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
     const spec = existing === undefined ? given : keepingUnsaid(existing.spec, given)
     if (existing === undefined) create.push(spec)
     else if (!belongsTo(existing, desired.name)) taken.push(existing)
-    else if (isDeepStrictEqual(meaningOf(existing.spec), meaningOf(spec))) unchanged.push(existing)
+    else if (meanTheSame(existing.spec, spec)) unchanged.push(existing)
     else update.push({ current: existing, spec })
   }
   const names = new Set([...desired.services.map(({ name }) => name), ...(desired.leftOut ?? [])])
   const orphans = current.filter((service) => belongsTo(service, desired.name) && !names.has(service.name))
   return { create, update, unchanged, remove: prune ? orphans : [], taken }
+}
+
+/** Most services of a deploy are written as they were, and need not be resolved. */
+function meanTheSame(a: ServiceSpec, b: ServiceSpec): boolean {
+  return isDeepStrictEqual(a, b) || isDeepStrictEqual(meaningOf(a), meaningOf(b))
 }
 
 /** A resolved spec holds neither the policies of a service nor what it waits for. */

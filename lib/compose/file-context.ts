@@ -1,6 +1,7 @@
 /** What the readers of a service are given. */
 
 import type { Declarations } from '../model/driver-abilities.js'
+import type { Enclosure } from './enclosure.js'
 import type { StackNetworks } from './networks.js'
 import type { Reading } from './reading.js'
 import type { StackVolumes } from './volumes.js'
@@ -10,6 +11,8 @@ export interface FileContext extends Omit<Reading, 'findings'> {
   readonly stack: string
   /** The directory that `~` stands for. */
   readonly home: string | undefined
+  /** Set for a stack that is given as text. */
+  readonly enclosure: Enclosure | undefined
   readonly secrets: PayloadNames
   readonly configs: PayloadNames
   readonly networks: StackNetworks

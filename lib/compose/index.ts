@@ -2,11 +2,11 @@
  * compose: turns a stack file into service specs, or into one error that lists all its problems.
  *
  * May import: base, model. Must never know: clusters, peers, how a spec is carried out.
- * Pure except `load.ts` and `load-env-file.ts`, which read stack files, the files they refer to, and `--env-file`.
+ * Pure except `load.ts` and `load-env-file.ts`, which hand the disk to the loader and read `--env-file`.
  * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
  */
-export type { StackBuild } from './build.js'
+export type { StackBuild } from './build-settings.js'
 export { type ConfigPlan, configPlan } from './config-plan.js'
 export { type DeployPlan, deployPlan, namespaceLabel } from './deploy-plan.js'
 export { parseDurationMs } from './duration.js'
@@ -14,6 +14,7 @@ export { type EnvFile, parseEnvFile } from './env-file.js'
 export { type Environment, type Interpolation, interpolate } from './interpolate.js'
 export { type LoadStackOptions, loadStack } from './load.js'
 export { loadEnvFile } from './load-env-file.js'
+export { type LoadStackTextOptions, loadStackText } from './load-text.js'
 export type { Stack, StackConfig } from './loaded-stack.js'
 export { parseMemoryBytes } from './memory.js'
 export { nearest } from './nearest.js'

@@ -1,6 +1,6 @@
 /** What the loader makes of the files of a stack. */
 import type { ServiceSpec } from '../model/service.js'
-import type { StackBuild } from './build.js'
+import type { StackBuild } from './build-settings.js'
 import type { StackNetwork } from './networks.js'
 import type { Note } from './note.js'
 

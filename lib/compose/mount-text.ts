@@ -8,7 +8,7 @@ export const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave'
 
 /** The directories that `.` and `~` stand for. */
 export interface Bases {
-  readonly dir: string
+  readonly dir: string | undefined
   readonly home: string | undefined
 }
 
@@ -59,8 +59,8 @@ export function parseTmpfs(text: string): ParsedMount<TmpfsMount> {
   return { mount, ignored }
 }
 
-/** Makes a path absolute. Without a home directory `~` stays, and validation refuses the path. */
+/** Makes a path absolute. Without the directory that it starts at, the path stays as it is, and validation refuses it. */
 export function hostPath(path: string, { dir, home = '~' }: Bases): string {
   if (path === '~' || path.startsWith('~/')) return `${home}${path.slice(1)}`
-  return path.startsWith('/') ? path : resolve(dir, path)
+  return path.startsWith('/') || dir === undefined ? path : resolve(dir, path)
 }

@@ -1,4 +1,5 @@
 /** Reads the keys of one service. `service-spec.ts` turns them into a spec. */
+
 import { resolve } from 'node:path'
 import {
   type Abilities,
@@ -10,6 +11,7 @@ import {
 import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
 import { deployReader } from './deploy-section.js'
+import { lacksDirectory } from './enclosure.js'
 import { type Field, readDuration, readPairs, readText } from './fields.js'
 import type { FileContext } from './file-context.js'
 import { readHealth } from './health.js'
@@ -104,7 +106,7 @@ export function serviceName(stack: string, key: string): string {
   return `${stack}_${key.replaceAll('.', '-')}`
 }
 
-function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks }: FileContext) {
+function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networks, enclosure }: FileContext) {
   return {
     profiles: () => undefined, // services with inactive profiles are already filtered out
     entrypoint: readCommandOrEmpty,
@@ -113,6 +115,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     environment: (field, findings) => readPairs(field, () => undefined, findings),
     working_dir: (field, findings) => {
       const path = readText(field, findings)
+      if (path && !driver.runsContainer && lacksDirectory(path, field, enclosure, findings)) return undefined
       return path && resolve(driver.runsContainer ? '/' : lines.dirOf(field.line), path)
     },
     secrets: usesOf('secret', secrets, driver),

@@ -12,7 +12,6 @@ import type { Reading } from './reading.js'
 import { ServiceFiles, textOf } from './services.js'
 import { entryOf, interpolateSource, isNothing, parseSource } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
-import { Variables } from './variables.js'
 
 /** One of the files of a stack. */
 export interface StackText {
@@ -127,7 +126,7 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   // The including stack's variables win, then those of the last file.
   const own = {
     ...reading,
-    variables: dotEnvs.reduceRight((outer, path) => new Variables(outer.lookUp, { path, contents }), variables),
+    variables: dotEnvs.reduceRight((outer, path) => outer.over({ path, contents }), variables),
   }
   return readSources(texts, ownDir, own, [...includedBy, ...files])
 }

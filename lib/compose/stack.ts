@@ -1,9 +1,10 @@
 import { basename } from 'node:path'
 import type { ServiceSpec } from '../model/service.js'
 import { OverBudget } from './budget.js'
-import type { StackBuild } from './build.js'
+import type { StackBuild } from './build-settings.js'
 import { checkSpec } from './check-spec.js'
 import { Contents } from './contents.js'
+import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
 import { knownTopLevelKeys } from './keys.js'
@@ -11,6 +12,7 @@ import { LineBook } from './line-book.js'
 import { readStackNetworks, type StackNetwork, stackDefaultNetwork } from './networks.js'
 import { type Findings, noFindings, pathTo, refuse } from './notes.js'
 import { type DesiredPayload, readStackPayloads } from './payloads.js'
+import { fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { withRelations } from './relations.js'
 import { driverChooser, readService, type ServiceContext, serviceName } from './service.js'
@@ -50,6 +52,7 @@ export function parseStack(
     stack,
     dir,
     home: env.HOME,
+    enclosure: undefined,
     variables: new Variables(env),
     contents,
   })
@@ -84,13 +87,13 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
 
 /** @throws {OverBudget} */
 function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
-  const { dir, home, variables, contents, drivers } = given
+  const { dir, home, enclosure, variables, contents, drivers } = given
   const { findings, lines } = unread
   const source = readSources(texts, dir, { variables, contents, findings, lines })
   const stack = given.stack ?? defaultName(source, given, findings)
   let parsed: ParsedStack = { ...unread, name: stack, source }
   if (source === undefined) return parsed
-  const base = { stack, home, variables, contents, lines }
+  const base = { stack, home, enclosure, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, findings)
   const configs = readStackPayloads(source, 'config', base, findings)
   const networks = readStackNetworks(source, stack, findings)
@@ -127,7 +130,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   return { ...parsed, secrets: secrets.desired, configs: configs.desired, networks: networksUsed(parsed.services, context) }
 }
 
-interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home' | 'drivers'> {
+interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home' | 'enclosure' | 'drivers'> {
   readonly stack: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
@@ -203,8 +206,12 @@ function readServices(field: Field, context: FileContext, findings: Findings): P
     for (const problem of own.problems) findings.problems.push(problem)
     return spec
   })
-  const builds = read.flatMap(({ name, given: { build, image } }) =>
-    build ? [{ ...build, service: name, hasImage: image !== undefined }] : [],
-  )
+  const builds = read.flatMap(({ name, field: at, given: { build, image } }) => {
+    if (build === undefined) return []
+    const planned = { ...build, service: name, hasImage: image !== undefined }
+    return context.enclosure === undefined
+      ? planned
+      : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, findings) ?? [])
+  })
   return { services, builds }
 }

@@ -4,6 +4,11 @@ import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './
 import type { Note } from './note.js'
 import type { Findings } from './notes.js'
 
+interface DotEnv {
+  readonly path: string
+  readonly contents: Contents
+}
+
 /**
  * Looks up a stack file's variables in the shell, then in `.env` in the stack's directory. `.env` is read only when the shell
  * lacks a variable. An invalid value in `.env` is an error only where it is used.
@@ -13,12 +18,20 @@ export class Variables {
   readonly missed = new Set<string>()
   /** The shell's variables or, for an included file, those of the including stack. */
   readonly #outside: LookUp
-  readonly #dotEnv: { readonly path: string; readonly contents: Contents } | undefined
+  readonly #dotEnv: DotEnv | undefined
+  readonly #ifUnset: 'warn' | 'refuse'
   #text: EnvText | undefined
 
-  constructor(outside: Environment | LookUp, dotEnv?: { readonly path: string; readonly contents: Contents }) {
+  /** @param ifUnset What becomes of a text that uses a variable with neither a value nor a default. */
+  constructor(outside: Environment | LookUp, dotEnv?: DotEnv, ifUnset: 'warn' | 'refuse' = 'warn') {
     this.#outside = typeof outside === 'function' ? outside : (name) => valueIn(outside, name)
     this.#dotEnv = dotEnv
+    this.#ifUnset = ifUnset
+  }
+
+  /** The variables of an included file. These variables win over those of its `.env`. */
+  over(dotEnv: DotEnv): Variables {
+    return new Variables(this.lookUp, dotEnv, this.#ifUnset)
   }
 
   /** Returns a variable's value. An invalid value in `.env` records a problem and returns undefined. */
@@ -45,7 +58,10 @@ export class Variables {
     }
     for (const name of result.unset) {
       this.missed.add(name)
-      findings.warnings.push({ ...at, why: `the variable ${name} is not set; the empty text was used${this.#unreadableWords()}` })
+      const isRefused = this.#ifUnset === 'refuse'
+      const outcome = isRefused ? `pass it in \`env\`, or give it a default, as \${${name}:-}` : 'the empty text was used'
+      const why = `the variable ${name} is not set; ${outcome}${this.#unreadableWords()}`
+      findings[isRefused ? 'problems' : 'warnings'].push({ ...at, why })
     }
     for (const name of asked) {
       for (const unset of this.#unsetIn(name)) {

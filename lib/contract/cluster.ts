@@ -8,6 +8,7 @@ import type { NodeRole } from '../model/node.js'
 import type { Authority, Tokens } from './authority.js'
 import type { BackupOptions } from './backup.js'
 import type { Call } from './call.js'
+import type { Diagnosis, DoctorOptions } from './doctor.js'
 import type { ClusterEvent, EventOptions } from './events.js'
 import type { Images, Registries } from './images.js'
 import type { Jobs } from './jobs.js'
@@ -19,15 +20,18 @@ import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
 import type { UrlWhy } from './routes.js'
 import type { Services } from './services.js'
+import type { Stacks } from './stacks.js'
 import type { Status } from './status.js'
 import type { Tasks } from './tasks.js'
 import type { Topics } from './topics.js'
 import type { Volumes } from './volumes.js'
+import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
 import type { Change, Followed, FollowOptions, Goal, WatchOptions } from './watch.js'
 
 /** The cluster, from any peer or client; followers forward to the leader. */
 export interface Cluster extends Topics, Coordination {
   readonly services: Services
+  readonly stacks: Stacks
   readonly tasks: Tasks
   readonly jobs: Jobs
   /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
@@ -51,6 +55,21 @@ export interface Cluster extends Topics, Coordination {
    * @throws ERR_SKEIN_ABORTED
    */
   follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
+  /**
+   * Follows several goals to their ends, so that one failure does not hide another. Outcomes are in the order of the goals.
+   * @example
+   * const node = await cluster.nodes.drain('w1')
+   * await cluster.waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }])
+   * @throws the gravest failure of a goal, once all have ended; ERR_SKEIN_ABORTED
+   */
+  waitFor(goals: readonly NamedGoal[], o?: LongCall<WaitEvent>): Promise<readonly GoalOutcome[]>
+  /**
+   * Finds out whether a peer may be stopped now, for an upgrade or for good, and what else needs attention.
+   * @example
+   * const { safe, findings } = await cluster.doctor({ node: 'm1' })
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  doctor(o?: DoctorOptions): Promise<Diagnosis>
   /** Yields what has happened in the cluster, oldest first. A bounded number of events is kept. */
   events(o?: EventOptions): AsyncIterable<ClusterEvent>
   /** The cluster's status as seen by the contacted peer. */

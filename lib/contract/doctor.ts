@@ -1,5 +1,19 @@
-/** What `doctor` finds. */
+/** The public types of `doctor`. */
 import type { HostProblem } from '../drivers/engine-store.js'
+import type { Call } from './call.js'
+
+export interface DoctorOptions extends Call {
+  /** The name or id of the node that is to be stopped. Default: any one manager. */
+  readonly node?: string | undefined
+  /** With `hosts`, only tests the rights, the firewall and the names that containers need, on `node` or on all nodes. */
+  readonly only?: 'hosts' | undefined
+}
+
+export interface Diagnosis {
+  /** True if no finding has the state `stop`. */
+  readonly safe: boolean
+  readonly findings: readonly Finding[]
+}
 
 export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 

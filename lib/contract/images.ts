@@ -5,8 +5,8 @@ import type { Call } from './call.js'
 import type { List } from './objects.js'
 
 export interface BuildSpec extends BuildSettings {
-  /** A directory on the caller's machine. */
-  readonly context: string
+  /** A directory on the caller's machine, or the files themselves by their relative paths. Then no disk is read. */
+  readonly context: string | Readonly<Record<string, string | Uint8Array>>
   /** The text of a Dockerfile, instead of a file. */
   readonly dockerfileInline?: string | undefined
 }

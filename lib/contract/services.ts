@@ -1,4 +1,5 @@
 /** Services: creating, changing and removing them. */
+
 import type { LogOptions } from '../drivers/driver.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, WaitingCall } from './call.js'
@@ -8,6 +9,7 @@ import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
 import type { Service } from './service-state.js'
+import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
 
 export interface ReplaceOptions extends WaitingCall {
@@ -50,6 +52,18 @@ export interface Services extends ServiceRollouts {
    * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
    */
   converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
+  /**
+   * Waits for several changed services at once, so that one failure does not hide another. A service that loses tasks while the
+   * others are waited for is checked again.
+   * @param changed The services as their writes have returned them.
+   * @example
+   * await cluster.services.wait([await cluster.services.restart('web'), await cluster.services.restart('api')])
+   * @throws the gravest failure, once all services have ended: ERR_SKEIN_UPDATE_PAUSED or ERR_SKEIN_TASKS_EXHAUSTED, then
+   * ERR_SKEIN_ROLLED_BACK, and ERR_SKEIN_NOT_CONVERGED last
+   */
+  wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
+  /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
+  addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
   /**
    * The addresses of the service's running tasks, as known to the leader.

@@ -1,15 +1,20 @@
-/** Packs a directory as the context of a build. */
+/** Packs a directory, or files in memory, as the context of a build. */
+
 import { createReadStream } from 'node:fs'
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { posix, resolve } from 'node:path'
+import { toBytes } from '../base/bytes.js'
 import { messageOf } from '../base/errors.js'
 import { readDockerfile } from '../model/dockerfile.js'
 import { invalid } from '../model/validate.js'
 import { IgnoreRules } from './dockerignore.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 
+/** Files by their relative paths. */
+type Files = Readonly<Record<string, string | Uint8Array>>
+
 export interface ContextSource {
-  readonly context: string
+  readonly context: string | Files
   readonly dockerfile?: string | undefined
   readonly dockerfileInline?: string | undefined
   readonly args?: Readonly<Record<string, string>> | undefined
@@ -36,14 +41,54 @@ export async function openContext({
   dockerfileInline,
   args = {},
 }: ContextSource): Promise<BuildContext> {
-  const found = await stat(context).catch(() => undefined)
-  if (found?.isDirectory() !== true) throw invalid('build.context', `${context} is not a directory on this machine`, context)
-  const path = resolve(context, dockerfile)
-  const text = dockerfileInline ?? (await readIfAny(path))
-  if (text === undefined) throw invalid('build.dockerfile', `${path} does not exist`, dockerfile)
-  const ignored = (await readIfAny(`${path}.dockerignore`)) ?? (await readIfAny(join(context, '.dockerignore')))
-  const pieces = inPieces(archive(context, text, new IgnoreRules(ignored ?? '')))
+  const tree = typeof context === 'string' ? await treeOnDisk(context) : treeInMemory(context)
+  const text = dockerfileInline ?? (await tree.read(dockerfile))
+  if (text === undefined) throw invalid('build.dockerfile', `${tree.nameOf(dockerfile)} does not exist`, dockerfile)
+  const ignored = (await tree.read(`${dockerfile}.dockerignore`)) ?? (await tree.read('.dockerignore'))
+  const pieces = inPieces(archive(tree.entries(new IgnoreRules(ignored ?? '')), text))
   return { dockerfile: packedDockerfile, registries: readDockerfile(text, args).registries, pieces }
+}
+
+interface Tree {
+  nameOf(path: string): string
+  read(path: string): Promise<string | undefined>
+  entries(rules: IgnoreRules): AsyncIterable<Buffer> | Iterable<Buffer>
+}
+
+async function treeOnDisk(root: string): Promise<Tree> {
+  const found = await stat(root).catch(() => undefined)
+  if (found?.isDirectory() !== true) throw invalid('build.context', `${root} is not a directory on this machine`, root)
+  const nameOf = (path: string): string => resolve(root, path)
+  return { nameOf, read: (path) => readIfAny(nameOf(path)), entries: (rules) => entriesBelow(root, '', rules) }
+}
+
+/** Files in memory have no modes. All are executable, as in a context that Docker packs on Windows, so that scripts can run. */
+function treeInMemory(given: Files): Tree {
+  if (typeof given !== 'object' || given === null)
+    throw invalid('build.context', 'expected a directory, or files by their paths', undefined)
+  const files = new Map(Object.entries(given).map(([path, data]) => [posix.normalize(path), Buffer.from(toBytes(data))]))
+  const outside = [...files.keys()].find((path) => /^(?:\/|\.\.?(?:\/|$))|\/$|\0/.test(path))
+  if (outside !== undefined) throw invalid('build.context', `${outside} is not the path of a file inside the context`, outside)
+  const header = (path: string, type: 'file' | 'directory', sizeBytes: number): Buffer =>
+    headerOf({ path: Buffer.from(path).toString('latin1'), type, mode: 0o755, sizeBytes, modifiedMs: 0 })
+  return {
+    nameOf: (path) => path,
+    read: async (path) => files.get(posix.normalize(path))?.toString(),
+    *entries(rules) {
+      const directories = new Set<string>()
+      for (const [path, data] of [...files].sort(([a], [b]) => (a < b ? -1 : 1))) {
+        if (path === '.dockerignore' || rules.excludes(path)) continue
+        for (const { index } of path.matchAll(/\//g)) {
+          const directory = path.slice(0, index)
+          if (!directories.has(directory)) yield header(directory, 'directory', 0)
+          directories.add(directory)
+        }
+        yield header(path, 'file', data.length)
+        for (let at = 0; at < data.length; at += pieceBytes) yield data.subarray(at, at + pieceBytes)
+        yield paddingOf(data.length)
+      }
+    },
+  }
 }
 
 async function readIfAny(path: string): Promise<string | undefined> {
@@ -55,8 +100,8 @@ async function readIfAny(path: string): Promise<string | undefined> {
   }
 }
 
-async function* archive(root: string, dockerfile: string, rules: IgnoreRules): AsyncGenerator<Buffer> {
-  yield* entriesBelow(root, '', rules)
+async function* archive(entries: ReturnType<Tree['entries']>, dockerfile: string): AsyncGenerator<Buffer> {
+  yield* entries
   yield* textEntry(packedDockerfile, dockerfile)
   // The classic builder drops these two files from the context if the ignore file lists them, so `COPY .` does not see them.
   yield* textEntry('.dockerignore', `.dockerignore\n${packedDockerfile}\n`)

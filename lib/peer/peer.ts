@@ -196,6 +196,15 @@ class RunningPeer implements Peer {
   get services() {
     return this.#api.services
   }
+  get stacks() {
+    return this.#api.stacks
+  }
+  get waitFor() {
+    return this.#api.waitFor
+  }
+  get doctor() {
+    return this.#api.doctor
+  }
   get tasks() {
     return this.#api.tasks
   }

@@ -1,5 +1,8 @@
+import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { imagesOver } from '../../lib/client/images.js'
+import type { PlainCalls } from '../../lib/client/workflow.js'
+import { withWorkflows } from '../../lib/client/workflows.js'
 import type { CertificateAuthority } from '../../lib/contract/authority.js'
 import type { Cluster } from '../../lib/contract/cluster.js'
 import type { LogLine } from '../../lib/contract/logs.js'
@@ -149,7 +152,17 @@ function needsPeers(): never {
 }
 
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
-export function fakeCluster(state: FakeState): Cluster {
+export function fakeCluster(state: FakeState, clock: Clock): Cluster {
+  return {
+    ...withWorkflows(plainCalls(state), clock),
+    locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
+    duties: { list: needsPeers },
+    singleton: needsPeers,
+    cron: needsPeers,
+  }
+}
+
+function plainCalls(state: FakeState): PlainCalls {
   const heard = (verb: string, ...args: readonly unknown[]): void => {
     state.calls.push({ verb, args })
     const failure = state.failures.get(verb)
@@ -169,11 +182,7 @@ export function fakeCluster(state: FakeState): Cluster {
     yield* state.logLines?.() ?? state.logs
   }
   return {
-    locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
-    duties: { list: needsPeers },
-    singleton: needsPeers,
     why: needsPeers,
-    cron: needsPeers,
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver({
       call: async (verb, params) => {

@@ -53,6 +53,7 @@ export function fakeWorld(more: Partial<CliWorld> & { readonly tty?: boolean; re
   const urls: string[] = []
   const out: string[] = []
   const err: string[] = []
+  const clock = more.clock ?? fakeClock()
   let signals = 0
   let open = 0
   const sink = (into: string[]) => ({
@@ -80,7 +81,7 @@ export function fakeWorld(more: Partial<CliWorld> & { readonly tty?: boolean; re
     async connect(url) {
       urls.push(url)
       open += 1
-      return Object.assign(fakeCluster(state), {
+      return Object.assign(fakeCluster(state, clock), {
         async [Symbol.asyncDispose]() {
           open -= 1
         },
@@ -89,7 +90,7 @@ export function fakeWorld(more: Partial<CliWorld> & { readonly tty?: boolean; re
     createPeer: () => Promise.reject(new Error('no peer in this test')),
     hasMemory: async () => true,
     runDemo: () => Promise.reject(new Error('no demo in this test')),
-    clock: fakeClock(),
+    clock,
     ...more,
     state,
     urls,

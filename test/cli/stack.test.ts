@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from 'node:util'
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { stackLabel } from '../../lib/cli/commands/stack.js'
 import { namespaceLabel } from '../../lib/compose/index.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
+import { stackLabel } from '../../lib/model/stack-label.js'
 import { fakeService, fakeTask, meta } from './fake-cluster.js'
 import { type FakeWorld, fakeWorld, run } from './fake-world.js'
 

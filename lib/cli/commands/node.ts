@@ -8,7 +8,7 @@ import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
 import { type Column, labelTexts } from '../print.js'
-import { followAll, throwFirstFailure } from '../progress.js'
+import { shownCall } from '../progress.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './service-wait.js'
@@ -79,7 +79,7 @@ async function drain(
   const { nodes } = await session.cluster()
   let node = await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }) })
   if (!detach) {
-    throwFirstFailure(session, await followAll(session, [{ name: node.name, goal: { type: 'drained', node: node.id } }]))
+    await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)
     for (const task of node.drain?.stopped ?? [])
       session.output.say(`${task} was stopped without a replacement: see skein task why ${task}`)

@@ -1,13 +1,12 @@
 /** `skein rollout …` and `skein service rollback`. */
 import type { Command } from 'commander'
-import { ServiceOutcomes } from '../../client/waiting/service-outcomes.js'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Service } from '../../contract/service-state.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
 import type { Session } from '../session.js'
-import { type WaitOptions, waitFor } from './service-wait.js'
+import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, act: Act): void {
   const rollout = program.command('rollout').description('the change of a service to another version')
@@ -34,13 +33,8 @@ export async function rollBack(
 async function status(session: Session, ref: string, { wait }: { readonly wait?: boolean }): Promise<ExitCode> {
   const service = await (await session.cluster()).services.get(ref, session.call)
   if (!wait) return printStatus(session, service)
-  const { id, specVersion, rollout } = service
-  // A completed rollout is judged as the update that began it was.
-  const goal = { type: 'converged', service: id, ...(rollout?.phase === 'completed' && { specVersion }) } as const
-  const outcomes = new ServiceOutcomes(session)
-  outcomes.add(service)
-  await outcomes.reporting(() => outcomes.wait(() => goal))
-  return status(session, id, {})
+  await showWait(session, [service], 'nothing')
+  return status(session, service.id, {})
 }
 
 async function pause(session: Session, ref: string): Promise<ExitCode> {

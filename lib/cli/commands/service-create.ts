@@ -1,13 +1,14 @@
 /** `skein service create`, and what it shares with `update`: a checked spec from flags, and files of variables. */
+
 import { basename, resolve } from 'node:path'
 import type { OptionValues } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import { withImagePinned } from '../../client/stacks/images.js'
 import type { ReadFile } from '../../compose/contents.js'
 import { loadEnvFile } from '../../compose/load-env-file.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { ExitCode } from '../exit-codes.js'
+import { sayRemark } from '../progress.js'
 import { fileReader } from '../read-file.js'
 import { changeSpec } from '../service-spec/change.js'
 import { changesFrom, modes } from '../service-spec/options.js'
@@ -29,6 +30,12 @@ export async function createService(session: Session, command: readonly string[]
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()
   return waitFor(session, [await services.create(await withImagePinned(session, spec), session.call)], options)
+}
+
+/** Resolves the spec's tag, and says so if the registry did not deliver. */
+export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+  const onWarning = (text: string): void => sayRemark(session, { type: 'warning', about: 'image', text })
+  return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
 }
 
 /** `skein run IMAGE`. */

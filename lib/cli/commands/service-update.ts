@@ -1,8 +1,8 @@
 /** `skein service update`: changes what its flags name, or with `--name` replaces the whole spec. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../base/errors.js'
-import { withImagePinned } from '../../client/stacks/images.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../plan-text.js'
@@ -10,7 +10,7 @@ import { changeSpec, missingNames } from '../service-spec/change.js'
 import { type Difference, differences } from '../service-spec/differences.js'
 import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
 import type { Session } from '../session.js'
-import { readEnvFiles, type SpecFlags, specFrom } from './service-create.js'
+import { readEnvFiles, type SpecFlags, specFrom, withImagePinned } from './service-create.js'
 import { waitFor } from './service-wait.js'
 
 /**

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort } from '../../base/host-port.js'
-import type { ChangeKind } from '../../client/follow/goals.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { Node } from '../../contract/nodes.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Services } from '../../contract/services.js'
+import type { NamedGoal } from '../../contract/waiting.js'
 import { driverOf } from '../../model/driver-abilities.js'
 import { parseTaskId } from '../../model/task.js'
 import { type Act, addSharedOptions } from '../command.js'
@@ -14,7 +14,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, planVersion } from '../flags.js'
 import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
-import { type Awaited, followAll, throwFirstFailure } from '../progress.js'
+import { shownCall } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
 import type { Surroundings } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
@@ -26,7 +26,7 @@ import { rollBack } from './rollout.js'
 import { createService, runImage } from './service-create.js'
 import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
-import { type WaitOptions, waitFor } from './service-wait.js'
+import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
 export function addServiceCommands(program: Command, act: Act, surroundings: Surroundings): void {
@@ -197,7 +197,7 @@ async function changeEach(
 
 async function remove(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
   const { services } = await session.cluster()
-  const removed: Awaited[] = []
+  const removed: NamedGoal[] = []
   const removal = async (ref: string): Promise<void> => {
     // Follow the service by id, because a new service may take over its name.
     const { id, name } = await services.get(ref, session.call)
@@ -205,7 +205,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
     removed.push({ name, goal: { type: 'removed', service: id } })
   }
   return removeEach(session, refs, removal, async () => {
-    if (!detach) throwFirstFailure(session, await followAll(session, removed))
+    if (!detach) await (await session.cluster()).waitFor(removed, shownCall(session))
   })
 }
 

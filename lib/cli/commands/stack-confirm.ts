@@ -1,6 +1,7 @@
 /** Shows what `skein deploy` will change, and asks. */
+
 import { SkeinError } from '../../base/errors.js'
-import type { PreparedDeploy } from '../../client/stacks/prepare.js'
+import type { StackDiff } from '../../contract/stacks.js'
 import { commandText } from '../print.js'
 import { differences } from '../service-spec/differences.js'
 import type { Session } from '../session.js'
@@ -8,11 +9,11 @@ import type { Session } from '../session.js'
 /** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
 export async function confirm(
   { world, output }: Session,
-  prepared: PreparedDeploy,
+  diff: StackDiff,
   { yes = false }: { readonly yes?: boolean },
 ): Promise<boolean> {
-  const { name } = prepared.stack
-  const lines = changeLines(prepared)
+  const name = diff.stack
+  const lines = changeLines(diff)
   output.say(
     lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines.map((line) => `  ${line}`)],
   )
@@ -26,27 +27,23 @@ export async function confirm(
 }
 
 /** The images, networks, secrets and configs that a deploy adds or changes. */
-export function definitionLines(prepared: PreparedDeploy): readonly string[] {
-  const { stack, networks } = prepared
+export function definitionLines(diff: StackDiff): readonly string[] {
   return [
-    ...stack.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
-    ...networks.map(({ name }) => `+ network ${name}`),
-    ...(['secret', 'config'] as const).flatMap((kind) => [
-      ...prepared[`${kind}s`].create.map(({ name }) => `+ ${kind} ${name}`),
-      ...prepared[`${kind}s`].relabel.map(({ current }) => `~ ${kind} ${current.name}: labels`),
-    ]),
+    ...diff.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
+    ...diff.definitions.map(({ kind, action, name }) =>
+      action === 'create' ? `+ ${kind} ${name}` : `~ ${kind} ${name}: labels`,
+    ),
   ]
 }
 
-function changeLines(prepared: PreparedDeploy): readonly string[] {
-  const { services } = prepared
+function changeLines(diff: StackDiff): readonly string[] {
   return [
-    ...definitionLines(prepared),
-    ...services.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
-    ...services.update.flatMap(({ current, spec }) => [
+    ...definitionLines(diff),
+    ...diff.create.map(({ name, task }) => `+ ${name}: ${task.image ?? commandText(task.command ?? [])}`),
+    ...diff.update.flatMap(({ current, spec }) => [
       `~ ${spec.name}`,
       ...differences(current.spec, spec).map(({ text }) => `    ${text}`),
     ]),
-    ...services.remove.map(({ name }) => `- ${name}`),
+    ...diff.remove.map(({ name }) => `- ${name}`),
   ]
 }

@@ -1,32 +1,35 @@
 /** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
+
 import { existsSync } from 'node:fs'
+import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
-import type { Session } from '../../cli/session.js'
-import type { StackBuild } from '../../compose/build.js'
+import type { StackBuild } from '../../compose/build-settings.js'
 import type { Stack } from '../../compose/loaded-stack.js'
+import type { BuildSpec, BuiltImage } from '../../contract/images.js'
 import type { Service } from '../../contract/service-state.js'
+import type { StackEvent } from '../../contract/stacks.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { warnOnce } from '../waiting/image-volumes.js'
+import type { Workflow } from '../workflow.js'
 
 /**
  * The builds that a deploy will run. Stack files are often copied without their sources, so a named image is pulled instead.
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if there is neither a directory nor an image
  */
-export function possibleBuilds({ output }: Session, { builds, file }: Stack): readonly StackBuild[] {
-  return builds.filter(({ service, context, hasImage }) => {
-    if (existsSync(context)) return true
+export function possibleBuilds(flow: Workflow, { builds, file }: Stack): readonly StackBuild[] {
+  return builds.filter(({ service, context, files, hasImage }) => {
+    if (files !== undefined || existsSync(context)) return true
     const words = `${service}: the directory ${context} of \`build\` does not exist`
     if (!hasImage)
       throw new SkeinError('ERR_SKEIN_INVALID_STACK', `${words}; create it or give \`image\`; nothing was changed`, { file })
-    output.say(`${words}; its image is pulled instead`)
+    flow.note('image', `${words}; its image is pulled instead`)
     return false
   })
 }
 
 /** Resolves the tags of all specs. A service that is still to be built keeps the image that it runs. */
 export async function withImagesPinned(
-  session: Session,
+  flow: Workflow,
   { services, builds }: Stack,
   current: readonly Service[],
 ): Promise<readonly ServiceSpec[]> {
@@ -39,7 +42,7 @@ export async function withImagesPinned(
     services.map(async (spec) =>
       spec.task.image !== undefined && toBuild.has(spec.task.image)
         ? withImageOf(running.get(spec.name), spec)
-        : await inTurn(() => withImagePinned(session, spec)),
+        : await inTurn(() => withImagePinned(flow, spec)),
     ),
   )
 }
@@ -47,35 +50,62 @@ export async function withImagesPinned(
 /** A registry that does not answer delays each look-up by seconds. More at once would run into its rate limit. */
 const pinsAtOnceMax = 8
 
-/** Resolves the spec's tag, and says so if the registry did not deliver. */
-export async function withImagePinned(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
-  if (spec.task.image === undefined) return spec
-  const onWarning = (words: string): void => warnOnce(session, words)
-  return await (await session.cluster()).images.pin(spec, { ...session.call, onWarning })
+/**
+ * Resolves the spec's tag, and warns if the registry did not deliver. Only the fields that decide about the image are sent, so
+ * that the whole spec travels to the leader once, when it is written.
+ */
+async function withImagePinned(flow: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
+  const { name, mode, placement } = spec
+  const { localImage, ...task } = spec.task
+  const { image, driver, mounts } = task
+  if (image === undefined) return spec
+  const asked = {
+    name,
+    ...(mode && { mode }),
+    ...(placement && { placement }),
+    task: { image, ...(driver && { driver }), ...(localImage && { localImage }), ...(mounts && { mounts }) },
+  }
+  const pinned = await flow.cluster.images.pin(asked, { ...flow.call, onWarning: (words) => flow.warn('image', words) })
+  return { ...spec, task: { ...task, ...pinned.task } }
 }
 
 /** Builds the stack's images, and returns the stack that uses them. Several services may name the image that one of them builds. */
-export async function withImagesBuilt(session: Session, stack: Stack): Promise<Stack> {
-  const { output, signal } = session
-  const { images } = await session.cluster()
+export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack): Promise<Stack> {
   const specs = new Map(stack.services.map((spec) => [spec.name, spec]))
   const builders = new Set(stack.builds.map(({ service }) => service))
-  for (const { service, hasImage: _, ...settings } of stack.builds) {
+  for (const { service, hasImage: _, context, files, ...settings } of stack.builds) {
     const { image = service, container: { platform } = {} } = (specs.get(service) as ServiceSpec).task
-    const onOutput = (line: string): void => (output.options.quiet ? undefined : output.say(`${service} | ${line}`))
-    const built = await images.build({ ...settings, image, ...(platform && { platform }) }, { signal, onOutput })
+    const built = await build(flow, service, { ...settings, context: files ?? context, image, ...(platform && { platform }) })
     const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
     for (const user of users) {
       const spec = { ...user, task: { ...user.task, image: built.image } }
       // Pinned at once, because the next build may move the same tag.
-      specs.set(spec.name, await withImagePinned(session, built.isPushed ? spec : constrained(spec, `${onNode}${built.node}`)))
-      if (!built.isPushed)
-        output.say(
-          `${spec.name} stays on ${built.nodeName}, which built its image; to run it anywhere, name a registry in \`image\``,
-        )
+      specs.set(spec.name, await withImagePinned(flow, built.isPushed ? spec : constrained(spec, `${onNode}${built.node}`)))
+      const remedy = 'to run it anywhere, name a registry in `image`'
+      if (!built.isPushed) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
     }
   }
   return { ...stack, services: [...specs.values()], builds: [] }
+}
+
+/** A caller that enforces the deadline with its own signal gets this long to do so first, and to report its own error. */
+const buildGraceMs = 1_000
+
+/** `images.build` has no deadline, so the deadline of the deploy aborts it. @throws {SkeinError} ERR_SKEIN_TIMEOUT */
+async function build(flow: Workflow<StackEvent>, service: string, spec: BuildSpec): Promise<BuiltImage> {
+  const { remainingMs: timeoutMs = timerMaxMs, call, clock } = flow
+  const late = new AbortController()
+  const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
+  const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
+  try {
+    return await flow.cluster.images.build(spec, { signal, onOutput: (line) => flow.emit({ type: 'build', service, line }) })
+  } catch (error) {
+    if (!late.signal.aborted) throw error
+    const words = `the image of ${service} was not built within the deadline; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'build', timeoutMs }, { cause: error })
+  } finally {
+    cancel()
+  }
 }
 
 const onNode = 'node.id == '

@@ -1,14 +1,13 @@
 /** The secrets and configs of a deploy. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import type { Session } from '../../cli/session.js'
 import { type ConfigPlan, configPlan } from '../../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../../compose/generations.js'
 import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
-import type { Cluster } from '../../contract/cluster.js'
 import type { Secret } from '../../contract/payloads.js'
 import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
+import type { Workflow } from '../workflow.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
 
@@ -21,15 +20,15 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS if a name belongs to someone else, ERR_SKEIN_NOT_FOUND for a missing external one */
 export async function planPayloads(
-  session: Session,
+  flow: Workflow,
   kind: PayloadKind,
   stack: Stack,
   services: readonly Service[],
 ): Promise<PayloadPlan> {
-  const cluster = await session.cluster()
+  const { cluster } = flow
   const given = stack[`${kind}s`]
   const isNeeded = given.length > 0 || stack.services.some((spec) => namesUsed(spec, kind).length > 0)
-  const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, session.call)).items : []
+  const stored: readonly Stored[] = isNeeded ? (await cluster[`${kind}s`].list({}, flow.call)).items : []
   const taken = new Set([...stored, ...given].map(({ name }) => name))
   refuseMissing(kind, stack, taken)
   const inUse = new Set(services.flatMap(({ spec }) => namesUsed(spec, kind)))
@@ -40,7 +39,7 @@ export async function planPayloads(
     const generations = generationsOf(payload, stored)
     // After a rollback, the generation in use is not the newest.
     const candidates = generations.filter(({ name }, index) => index === 0 || inUse.has(name))
-    const matches = await Promise.all(candidates.map(({ id }) => holds(session, cluster, { kind, id }, payload.data)))
+    const matches = await Promise.all(candidates.map(({ id }) => holds(flow, { kind, id }, payload.data)))
     const same = candidates[matches.indexOf(true)]
     const [newest] = generations
     if (newest === undefined && stored.some(({ name }) => name === payload.name)) throw foreign(kind, payload.name)
@@ -57,25 +56,25 @@ export async function planPayloads(
 
 /** Removes the outdated generations that no kept version of these services needs, and returns their names. */
 export async function removeOutdated(
-  session: Session,
+  flow: Workflow,
   kind: PayloadKind,
   { outdated }: PayloadPlan,
   services: readonly Service[],
 ): Promise<readonly string[]> {
   if (outdated.length === 0) return []
-  const cluster = await session.cluster()
+  const { cluster } = flow
   const needed = new Set(
     services.flatMap(({ spec, previous = spec }) => [spec, previous].flatMap((each) => namesUsed(each, kind))),
   )
   for (const { id, rollout } of services) {
     // A service without a rollout has no kept versions, and an older manager lacks the verb.
-    const versions = rollout === undefined ? [] : await cluster.services.versions(id, session.call)
+    const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
     for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
   }
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
     try {
-      await cluster[`${kind}s`].remove(id, session.call)
+      await cluster[`${kind}s`].remove(id, flow.call)
       removed.push(name)
     } catch (error) {
       // A service of another stack uses it, or another deploy was faster.
@@ -86,8 +85,7 @@ export async function removeOutdated(
 }
 
 async function holds(
-  { call }: Session,
-  cluster: Cluster,
+  { cluster, call }: Workflow,
   { kind, id }: { readonly kind: PayloadKind; readonly id: string },
   data: Uint8Array,
 ): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** Works out what a deploy will do. Writes nothing, and refuses early what would stop the deploy halfway. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
-import type { Session } from '../../cli/session.js'
 import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
 import { withGenerations } from '../../compose/generations.js'
 import type { Stack } from '../../compose/loaded-stack.js'
@@ -13,14 +13,9 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import { refuseModeChange } from '../../model/resolve-mode.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
+import type { Workflow } from '../workflow.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
-
-export interface PrepareFlags {
-  readonly prune?: boolean
-  /** False with `--no-build`. */
-  readonly build?: boolean
-}
 
 export interface PreparedDeploy {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
@@ -33,24 +28,28 @@ export interface PreparedDeploy {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
-export async function prepareDeploy(session: Session, given: Stack, flags: PrepareFlags): Promise<PreparedDeploy> {
-  const { items: current, stale } = await (await session.cluster()).services.list({}, session.call)
-  if (stale) session.output.sayStale()
-  const secrets = await planPayloads(session, 'secret', given, current)
-  const configs = await planPayloads(session, 'config', given, current)
-  const networks = await networksToMake(session, given)
-  const specs = (await withinLevel(session, inStartOrder(given.services)))
+export async function prepareDeploy(
+  flow: Workflow,
+  given: Stack,
+  { prune, build }: { readonly prune: boolean; readonly build: boolean },
+): Promise<PreparedDeploy> {
+  const { items: current, stale } = await flow.cluster.services.list({}, flow.call)
+  if (stale) flow.note('stale', 'this manager has no quorum')
+  const secrets = await planPayloads(flow, 'secret', given, current)
+  const configs = await planPayloads(flow, 'config', given, current)
+  const networks = await networksToMake(flow, given)
+  const specs = (await withinLevel(flow, inStartOrder(given.services)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
-  const builds = flags.build === false ? [] : possibleBuilds(session, given)
-  // With `--no-build`, a service that names no image keeps the one that was last built for it.
-  const unpinned = flags.build === false ? given.builds.filter(({ hasImage }) => !hasImage) : builds
+  const builds = build ? possibleBuilds(flow, given) : []
+  // Without builds, a service that names no image keeps the one that was last built for it.
+  const unpinned = build ? builds : given.builds.filter(({ hasImage }) => !hasImage)
   const stack = {
     ...given,
     builds,
-    services: await withImagesPinned(session, { ...given, services: specs, builds: unpinned }, current),
+    services: await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current),
   }
-  const services = deployPlan(current, stack, flags)
+  const services = deployPlan(current, stack, { prune })
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
   return { stack, services, networks, secrets, configs }
@@ -62,24 +61,24 @@ function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
   }
   for (const spec of create) newServiceSpec(spec)
-  for (const { current, spec } of update) refuseModeChange(current.spec, newServiceSpec(spec, current.spec))
+  for (const { current, spec } of update) newServiceSpec(spec, current.spec)
 }
 
 /** During an upgrade, a stack file of an earlier release deploys as it did: without the keys that the release ignored. */
-async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Promise<readonly ServiceSpec[]> {
+async function withinLevel(flow: Workflow, specs: readonly ServiceSpec[]): Promise<readonly ServiceSpec[]> {
   if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
-  const cluster = await session.cluster()
-  const { level = 1 } = await cluster.clusterStatus(session.call)
+  const { cluster } = flow
+  const { level = 1 } = await cluster.clusterStatus(flow.call)
   if (specs.every((spec) => levelOfSpec(spec) <= level)) return specs
   // A new cluster raises its level by itself, and a write waits for that.
-  const finding = findLevel({ level }, (await cluster.nodes.list(session.call)).items)
+  const finding = findLevel({ level }, (await cluster.nodes.list(flow.call)).items)
   if (finding.type !== 'stay' || finding.because.every(({ why }) => why === 'unknown')) return specs
   const needing = (needed: number): string => `level ${needed}, and the cluster is at level ${level} (skein level show)`
   return specs.map((given) => {
     if (levelOfSpec(given) <= level) return given
     const { spec, without } = withoutEngineExtras(given)
     if (levelOfSpec(spec) <= level) {
-      session.output.say(`${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
+      flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
       return spec
     }
     const {
@@ -100,7 +99,7 @@ async function withinLevel(session: Session, specs: readonly ServiceSpec[]): Pro
     }
     const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
     const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))
-    session.output.say(`${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
+    flow.note('level', `${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
     return older
   })
 }
@@ -121,9 +120,9 @@ function withoutEngineExtras(spec: ServiceSpec): { readonly spec: ServiceSpec; r
 }
 
 /** Returns the stack's networks that must be created. Throws if an external network is missing. */
-async function networksToMake(session: Session, { services, networks }: Stack): Promise<Stack['networks']> {
+async function networksToMake(flow: Workflow, { services, networks }: Stack): Promise<Stack['networks']> {
   if (services.every(({ task }) => task.networks === undefined)) return []
-  const { items } = await (await session.cluster()).networks.list({}, session.call)
+  const { items } = await flow.cluster.networks.list({}, flow.call)
   const stored = new Map(items.map((network) => [network.name, network]))
   const known = new Set([...items, ...networks].map(({ name }) => name))
   for (const { name, task } of services) {
@@ -134,7 +133,7 @@ async function networksToMake(session: Session, { services, networks }: Stack): 
   }
   for (const { name, engine } of networks) {
     if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
-      session.output.say(`network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
+      flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
   }
   return networks.filter(({ name }) => !stored.has(name))
 }

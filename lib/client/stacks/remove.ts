@@ -1,23 +1,69 @@
-/** Removes services of a stack, each after the services that depend on it. */
-
-import { awayText, followAll, throwFirstFailure } from '../../cli/progress.js'
-import type { Session } from '../../cli/session.js'
+/** `stacks.remove`, and the removal of services in the order of their dependencies. */
+import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Service } from '../../contract/service-state.js'
+import type { RemovedStack, RemoveStackOptions, StackChange, StackEvent } from '../../contract/stacks.js'
+import type { GoalOutcome } from '../../contract/waiting.js'
 import { resolveDependency } from '../../model/order.js'
+import { reachAll } from '../waiting/goals.js'
+import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import { getStack } from './read.js'
+
+export async function removeStacks(
+  world: WorkflowWorld,
+  named: string | readonly string[],
+  o: RemoveStackOptions | undefined,
+): Promise<RemovedStack> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, ['wait'])
+  const { wait = true } = o ?? {}
+  refuseNonFlags(flow.name, { wait })
+  const { cluster } = flow
+  // Look up all stacks before removing any, so that a typo removes nothing.
+  const stacks = await Promise.all([...new Set([named].flat())].map((name) => getStack(cluster, name, flow.call)))
+  const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
+  const record = (kind: StackChange['kind'], name: string): void => {
+    done[kind].push(name)
+    flow.emit({ type: 'change', kind, action: 'remove', name })
+  }
+  const failed = (name: string | undefined, error: unknown): never => {
+    const soFar = Object.values(done).flat().join(', ') || 'nothing'
+    flow.note('removal', `removed so far: ${soFar}${name ? `; ${name} failed: ${messageOf(error)}` : ''}`)
+    throw error
+  }
+  // Remove services first, because a config in use cannot be removed.
+  const services = stacks.flatMap((stack) => stack.services)
+  const ended = await removeInOrder(flow, services, { wait }, (name) => record('service', name)).catch((error: unknown) =>
+    failed(undefined, error),
+  )
+  for (const kind of ['secret', 'config'] as const)
+    for (const { id, name } of stacks.flatMap((stack) => stack[`${kind}s`])) {
+      await cluster[`${kind}s`].remove(id, flow.call).catch((error: unknown) => failed(name, error))
+      record(kind, name)
+    }
+  for (const { id, name } of stacks.flatMap((stack) => stack.networks)) {
+    try {
+      await cluster.networks.remove(id, flow.call)
+      record('network', name)
+    } catch (error) {
+      // A service of another stack uses it, or another removal was faster.
+      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) flow.note('network', `network ${name} stays: ${messageOf(error)}`)
+      else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    }
+  }
+  return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+}
 
 /**
- * Resolves with a line for each service whose processes have ended. With `detach` the last services are not waited for. The
- * earlier services still are, because their last writes need their dependencies.
+ * Removes each service after the services that depend on it. Without `wait` the last services are not waited for. The earlier
+ * services still are, because their last writes need their dependencies.
  * @param onRemoved Called as soon as the record of a service is gone.
  */
 export async function removeInOrder(
-  session: Session,
+  flow: Workflow,
   services: readonly Service[],
-  { detach = false }: { readonly detach?: boolean | undefined },
+  { wait }: { readonly wait: boolean },
   onRemoved: (name: string) => void,
-): Promise<readonly string[]> {
-  const cluster = await session.cluster()
-  const lines: string[] = []
+): Promise<readonly GoalOutcome[]> {
+  const ended: GoalOutcome[] = []
   for (let left = services; left.length > 0; ) {
     const needed = new Set(left.flatMap(({ spec }) => (spec.dependsOn ?? []).map((each) => resolveDependency(each).service)))
     const free = left.filter(({ name }) => !needed.has(name))
@@ -25,28 +71,26 @@ export async function removeInOrder(
     const wave = free.length > 0 ? free : left
     left = left.filter((service) => !wave.includes(service))
     for (const { id, name } of wave) {
-      await cluster.services.remove(id, session.call)
+      await flow.cluster.services.remove(id, flow.call)
       onRemoved(name)
     }
-    if (detach && left.length === 0) break
+    if (!wait && left.length === 0) break
     try {
-      lines.push(...(await waitUntilEnded(session, wave)))
+      ended.push(...(await waitUntilEnded(flow, wave)))
     } catch (error) {
       if (left.length > 0)
-        session.output.say(`not removed yet: ${left.map(({ name }) => name).join(', ')}; run the command again`)
+        flow.note('removal', `not removed yet: ${left.map(({ name }) => name).join(', ')}; run the command again`)
       throw error
     }
   }
-  return lines
+  return ended
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */
-export async function waitUntilEnded(session: Session, removed: readonly Service[]): Promise<readonly string[]> {
+export async function waitUntilEnded(flow: Workflow, removed: readonly Service[]): Promise<readonly GoalOutcome[]> {
   if (removed.length === 0) return []
-  const outcomes = await followAll(
-    session,
+  return await reachAll(
+    flow,
     removed.map(({ id, name }) => ({ name, goal: { type: 'removed', service: id } })),
   )
-  throwFirstFailure(session, outcomes)
-  return outcomes.map((outcome) => `✔ ${outcome.name}: its processes have ended${awayText(outcome)}`)
 }

@@ -4,31 +4,33 @@
  */
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { followAll, throwFirstFailure } from '../../cli/progress.js'
-import type { Session } from '../../cli/session.js'
 import type { Service } from '../../contract/service-state.js'
+import type { StackEvent } from '../../contract/stacks.js'
+import type { GoalOutcome } from '../../contract/waiting.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
+import { reachAll } from '../waiting/goals.js'
 import type { ServiceOutcomes } from '../waiting/service-outcomes.js'
+import type { Workflow } from '../workflow.js'
+import type { DeployRecord } from './deploy-record.js'
 import type { PreparedDeploy } from './prepare.js'
 import { removeInOrder, waitUntilEnded } from './remove.js'
 
-export type ServiceStep = 'created' | 'updated' | 'unchanged' | 'removed'
-
-/** Starting a stopped service again has its own deadline, because `--timeout` may be used up. */
+/** Starting a stopped service again has its own deadline, because the deadline of the deploy may be used up. */
 const restoreWithinMs = 5_000
 
-export class StackServices {
-  readonly #session: Session
+export class ServiceWriter {
+  readonly #flow: Workflow<StackEvent>
   readonly #plan: PreparedDeploy['services']
   readonly #outcomes: ServiceOutcomes
-  readonly #done: Readonly<Record<ServiceStep, string[]>>
+  readonly #record: DeployRecord
   /** All specs of the files, in the order in which they are written. */
   readonly #specs: readonly ServiceSpec[]
   /** The specs that differ from the cluster's, by name. */
-  readonly #changes: ReadonlyMap<string, { readonly spec: ServiceSpec; readonly claims: Claims }>
+  readonly #changes: ReadonlyMap<string, ServiceSpec>
+  readonly #claims = new Map<ServiceSpec, Claims>()
   /** The services that exist, by name, as last read or written. */
   readonly #current: Map<string, Service>
   /** The names whose final spec is written. */
@@ -36,71 +38,66 @@ export class StackServices {
   /** Pruned services that were stopped early. */
   readonly #stopped: Service[] = []
 
-  constructor(
-    session: Session,
-    { stack, services: plan }: PreparedDeploy,
-    outcomes: ServiceOutcomes,
-    done: Record<ServiceStep, string[]>,
-  ) {
-    this.#session = session
+  constructor(flow: Workflow<StackEvent>, { stack, services: plan }: PreparedDeploy, record: DeployRecord) {
+    this.#flow = flow
     this.#plan = plan
-    this.#outcomes = outcomes
-    this.#done = done
+    this.#outcomes = record.outcomes
+    this.#record = record
     this.#specs = serversFirst(stack.services, plan)
     const changed = [...plan.create, ...plan.update.map(({ spec }) => spec)]
-    this.#changes = new Map(changed.map((spec) => [spec.name, { spec, claims: claimsOf(spec) }]))
+    this.#changes = new Map(changed.map((spec) => [spec.name, spec]))
     const existing = [...plan.update.map(({ current }) => current), ...plan.unchanged, ...plan.remove]
     this.#current = new Map(existing.map((service) => [service.name, service]))
   }
 
-  /** Resolves with a line for each service that was waited for. @param guarded Wraps each series of writes. */
-  async deploy(detach: boolean, guarded: (writes: () => Promise<void>) => Promise<void>): Promise<readonly string[]> {
+  async deploy({ wait }: { readonly wait: boolean }): Promise<void> {
     const { update, unchanged, remove } = this.#plan
-    const waits = !detach || remove.length > 0
-    if (detach && waits) this.#session.output.say('--prune waits until the services work, because only then is anything removed')
+    const waits = wait || remove.length > 0
+    if (!wait && waits) this.#flow.note('prune', 'prune waits until the services work, because only then is anything removed')
     const givers = update.map(({ current }) => current).filter((service) => this.#isInTheWay(service))
     // A service that others depend on must be written before them.
     const late = waits ? givers.filter(({ name }) => !this.#isDependency(name)) : []
     const blockers = remove.filter((service) => this.#isInTheWay(service))
-    const ended: string[] = []
-    let lines: readonly string[] = []
+    const { ended } = this.#record
     try {
-      await guarded(async () => {
+      await this.#record.writing(async () => {
         await this.#stopExcluded()
         await this.#release(givers.filter((service) => !late.includes(service)))
         const names = this.#specs.map(({ name }) => name).filter((name) => !late.some((service) => service.name === name))
         await this.#write(names, [...late, ...blockers.filter((service) => !this.#stopped.includes(service))])
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
-        this.#done.unchanged.push(...unchanged.map(({ name }) => name))
+        this.#record.unchanged.push(...unchanged.map(({ name }) => name))
       })
-      if (waits) lines = await this.#outcomes.wait((service) => goalBeside([...remove, ...late], service))
+      if (waits) await this.#outcomes.wait((service) => goalBeside([...remove, ...late], service))
       refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
-      await this.#session.repairing(() => this.#keepOld([...remove, ...late]))
+      await this.#keepOld([...remove, ...late])
       throw error
     }
     if (late.length + blockers.length > 0) {
-      await guarded(async () => {
+      await this.#record.writing(async () => {
         for (const service of this.#outcomes.services) this.#current.set(service.name, service)
         await this.#takeOver([...blockers, ...late])
         // The removed services are not waited for here, because a port or route that has not moved yet serves nobody meanwhile.
-        await this.#remove(blockers, true)
+        await this.#remove(blockers, { wait: false })
         await this.#release(late)
         await this.#write(
           this.#specs.map(({ name }) => name).filter((name) => this.#isIncomplete(name)),
           [],
         )
       })
-      lines = await this.#outcomes.wait()
-      if (!detach) ended.push(...(await waitUntilEnded(this.#session, blockers)))
+      await this.#outcomes.wait()
+      if (wait) ended.push(...(await waitUntilEnded(this.#flow, blockers)))
     }
-    ended.push(
-      ...(await this.#remove(
-        remove.filter((service) => !blockers.includes(service)),
-        detach,
-      )),
-    )
-    return [...lines, ...ended]
+    const others = remove.filter((service) => !blockers.includes(service))
+    ended.push(...(await this.#remove(others, { wait })))
+  }
+
+  /** Each answer costs a validation of the spec, and most deploys ask for none. */
+  #claimsOf(spec: ServiceSpec): Claims {
+    const claims = this.#claims.get(spec) ?? claimsOf(spec)
+    this.#claims.set(spec, claims)
+    return claims
   }
 
   #isIncomplete(name: string): boolean {
@@ -113,7 +110,7 @@ export class StackServices {
 
   /** What the changed services other than this one want. */
   #wantedBesides(name: string): readonly Claims[] {
-    return [...this.#changes].flatMap(([other, { claims }]) => (other === name ? [] : [claims]))
+    return [...this.#changes].flatMap(([other, spec]) => (other === name ? [] : [this.#claimsOf(spec)]))
   }
 
   #isInTheWay({ name, spec, ports }: Service): boolean {
@@ -123,42 +120,33 @@ export class StackServices {
   }
 
   /** Dependencies come first. Otherwise a service would meet the old version of its dependency, or that version's failure. */
-  async #write(names: readonly string[], holders: readonly Service[]): Promise<void> {
+  async #write(names: readonly string[], holders: readonly Service[], takeFrom?: readonly string[]): Promise<void> {
     const held = holders.map(({ spec, ports }) => claimsOf(spec, ports))
     for (const name of names) {
-      const [change, current] = [this.#changes.get(name), this.#current.get(name)]
-      if (change === undefined) {
+      const [spec, current] = [this.#changes.get(name), this.#current.get(name)]
+      if (spec === undefined) {
         if (current !== undefined && needsRetry(current, this.#plan)) await this.#put(current.spec)
         continue
       }
-      const isWhole = !held.some((claims) => contest(claims, change.claims))
-      this.#outcomes.add(await this.#put(isWhole ? change.spec : yielding(change.spec, held)))
+      const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
+      this.#outcomes.add(await this.#put(isWhole ? spec : yielding(spec, held), takeFrom))
       if (isWhole) this.#complete.add(name)
-      const step = this.#done[this.#plan.create.includes(change.spec) ? 'created' : 'updated']
-      if (!step.includes(name)) step.push(name)
+      this.#record.add('service', this.#plan.create.includes(spec) ? 'create' : 'update', name)
     }
   }
 
   /** Moves routes and ports without a gap. Two writes move them below level 5, to a service that also gives, or with a change of its tasks. */
   async #takeOver(holders: readonly Service[]): Promise<void> {
-    const [cluster, { call }] = [await this.#session.cluster(), this.#session]
-    if (((await cluster.clusterStatus(call)).level ?? 1) < 5) return
-    const names = holders.map(({ name }) => name).filter((name) => this.#current.has(name))
-    for (const [name, { spec }] of this.#changes) {
-      const current = this.#current.get(name)
-      if (current === undefined || names.includes(name) || !this.#isIncomplete(name)) continue
-      const written = await cluster.services
-        .replace(current.id, spec, current.version, { ...call, takeFrom: names })
-        .catch((error: unknown) => {
-          if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'takeFrom') return undefined
-          throw error
-        })
-      if (written === undefined) continue
-      this.#current.set(name, written)
-      this.#outcomes.add(written)
-      this.#complete.add(name)
+    const { cluster } = this.#flow
+    if (((await cluster.clusterStatus(this.#flow.call)).level ?? 1) < 5) return
+    const givers = holders.map(({ name }) => name).filter((name) => this.#current.has(name))
+    for (const name of this.#changes.keys()) {
+      if (!this.#current.has(name) || givers.includes(name) || !this.#isIncomplete(name)) continue
+      await this.#write([name], [], givers).catch((error: unknown) => {
+        if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'takeFrom') throw error
+      })
     }
-    for (const name of names) this.#current.set(name, await cluster.services.get(name, call))
+    for (const name of givers) this.#current.set(name, await cluster.services.get(name, this.#flow.call))
   }
 
   /** Gives up routes and ports in a write of its own. A rollback of the service then does not ask for them back. */
@@ -166,17 +154,19 @@ export class StackServices {
     for (const { name, spec } of givers) await this.#put(yielding(spec, this.#wantedBesides(name)))
   }
 
-  async #put(spec: ServiceSpec): Promise<Service> {
-    const { services } = await this.#session.cluster()
-    const [current, { call }] = [this.#current.get(spec.name), this.#session]
-    const written = await (current ? services.replace(current.id, spec, current.version, call) : services.create(spec, call))
+  async #put(spec: ServiceSpec, takeFrom?: readonly string[]): Promise<Service> {
+    const { services } = this.#flow.cluster
+    const [current, { call }] = [this.#current.get(spec.name), this.#flow]
+    const written = await (current
+      ? services.replace(current.id, spec, current.version, { ...call, ...(takeFrom && { takeFrom }) })
+      : services.create(spec, call))
     this.#current.set(spec.name, written)
     return written
   }
 
-  async #remove(services: readonly Service[], detach: boolean): Promise<readonly string[]> {
+  async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
     const left = services.filter(({ name }) => this.#current.has(name))
-    return await removeInOrder(this.#session, left, { detach }, (name) => this.#done.removed.push(name))
+    return await removeInOrder(this.#flow, left, o, (name) => this.#record.add('service', 'remove', name))
   }
 
   /** A pruned service whose successor needs its node's port or its volume is scaled to zero first. It keeps its history. */
@@ -185,17 +175,17 @@ export class StackServices {
       const successors = this.#successorsOf(service)
       if (successors.length === 0) continue
       const { id, name, spec } = service
-      this.#session.output.say(`${name} is stopped first, because ${successors.join(', ')} needs its port or its volume`)
+      this.#flow.note('handover', `${name} is stopped first, because ${successors.join(', ')} needs its port or its volume`)
       this.#stopped.push(service)
       if (spec.mode === 'global') {
         // A global service cannot be scaled. It is created again if the deploy fails.
-        await this.#remove([service], false)
+        await this.#remove([service], { wait: true })
         this.#current.delete(name)
         continue
       }
       await this.#put({ ...yielding(spec, this.#wantedBesides(name)), mode: { replicas: 0 } })
       const goal = { type: 'converged', service: id } as const
-      throwFirstFailure(this.#session, await followAll(this.#session, [{ name, goal }]))
+      await reachAll(this.#flow, [{ name, goal }])
     }
   }
 
@@ -203,45 +193,48 @@ export class StackServices {
   #successorsOf({ spec, ports }: Service): readonly string[] {
     if (spec.mode?.job !== undefined) return []
     const held = claimsOf(spec, ports)
-    return [...this.#changes].flatMap(([name, { spec: next, claims }]) => {
+    return [...this.#changes].flatMap(([name, next]) => {
       const before = this.#plan.update.find(({ current }) => current.name === name)?.current.spec
       const isNew = before === undefined || !excludes(held, claimsOf(before))
-      return next.mode?.job === undefined && isNew && excludes(held, claims) ? [name] : []
+      return next.mode?.job === undefined && isNew && excludes(held, this.#claimsOf(next)) ? [name] : []
     })
   }
 
   /** After a failure, says what stays as it was, and starts the stopped services again in place of their failed successors. */
   async #keepOld(kept: readonly Service[]): Promise<void> {
-    const { output } = this.#session
+    const flow = this.#flow
     const names = kept.filter((service) => !this.#stopped.includes(service)).map(({ name }) => name)
-    if (names.length > 0) output.say(`${names.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`)
+    if (names.length > 0)
+      flow.note('handover', `${names.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`)
+    if (this.#stopped.length === 0) return
+    flow.emit({ type: 'restoring' })
     for (const service of this.#stopped) {
       const words = await this.#restore(service).catch((error: unknown) => `stays stopped: ${messageOf(error)}`)
-      output.say(`${service.name} ${words}`)
+      flow.note('handover', `${service.name} ${words}`)
     }
+    flow.emit({ type: 'restored' })
   }
 
   async #restore(service: Service): Promise<string> {
-    const { services } = await this.#session.cluster()
+    const { services } = this.#flow.cluster
     const call = { deadlineMs: restoreWithinMs }
     const successors = this.#successorsOf(service)
     const hasFailed = (name: string): boolean => !this.#complete.has(name) || this.#outcomes.outcomeOf(name)?.error !== undefined
     if (!successors.every(hasFailed)) return `stays stopped, because ${successors.join(', ')} has taken its place`
     // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
     const holder = successors.find(
-      (name) =>
-        this.#done.updated.includes(name) && !isSkeinError(this.#outcomes.outcomeOf(name)?.error, 'ERR_SKEIN_ROLLED_BACK'),
+      (name) => this.#record.has('update', name) && !isSkeinError(this.#outcomes.outcomeOf(name)?.error, 'ERR_SKEIN_ROLLED_BACK'),
     )
     if (holder !== undefined)
       return `stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`
-    for (const name of successors.filter((each) => this.#done.created.includes(each))) {
+    for (const name of successors.filter((each) => this.#record.has('create', each))) {
       await services.remove(name, { wait: true })
-      this.#done.created.splice(this.#done.created.indexOf(name), 1)
-      this.#session.output.say(`${name} is removed again`)
+      this.#record.takeBack('create', name)
+      this.#flow.note('handover', `${name} is removed again`)
     }
     if (this.#current.has(service.name)) await services.update(service.id, () => service.spec, call)
     else await services.create(service.spec, call)
-    this.#done.removed.splice(0, Number.POSITIVE_INFINITY, ...this.#done.removed.filter((name) => name !== service.name))
+    this.#record.takeBack('remove', service.name)
     return 'starts again'
   }
 }

@@ -1,4 +1,5 @@
 /** Runs the real commands of `skein` on a machine of the operator's, which no fault touches. */
+
 import { Command } from 'commander'
 import { messageOf, SkeinError } from '../../../lib/base/errors.js'
 import { type Act, actIn } from '../../../lib/cli/command.js'
@@ -11,12 +12,16 @@ import { type DeployFlags, deployStack } from '../../../lib/cli/commands/stack-d
 import { addVolumeCommands } from '../../../lib/cli/commands/volume.js'
 import type { CliWorld } from '../../../lib/cli/world.js'
 import { clusterOver } from '../../../lib/client/cluster.js'
+import { loadDeploys } from '../../../lib/client/workflows.js'
 import type { Stack } from '../../../lib/compose/loaded-stack.js'
 import type { Cluster } from '../../../lib/contract/cluster.js'
 import type { ControlCaller } from '../../../lib/contract/control.js'
 import { callerOver } from './caller.js'
 import { PeerLinks } from './peer-links.js'
 import type { World } from './world.js'
+
+// Virtual time would run on while a module is read from the disk.
+await loadDeploys()
 
 export interface Outcome {
   readonly isDone: boolean

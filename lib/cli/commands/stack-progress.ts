@@ -1,0 +1,59 @@
+/** Shows the events of `cluster.stacks`. */
+import type { DeployResult, StackEvent } from '../../contract/stacks.js'
+import type { LongCall } from '../../contract/waiting.js'
+import { shownCall } from '../progress.js'
+import type { Session } from '../session.js'
+
+/** The lists of a deploy's result, each with the line that is printed for a name in it. */
+const steps = {
+  networksCreated: '+ network % created',
+  secretsCreated: '+ secret % created',
+  secretsUpdated: '~ secret % updated',
+  configsCreated: '+ config % created',
+  configsUpdated: '~ config % updated',
+  created: '+ % created',
+  updated: '~ % updated',
+  unchanged: '= % unchanged',
+  removed: '- % removed',
+  secretsRemoved: '- secret % removed',
+  configsRemoved: '- config % removed',
+}
+
+export function doneLines(result: DeployResult): readonly string[] {
+  return Object.entries(steps).flatMap(([step, line]) =>
+    result[step as keyof typeof steps].map((name) => line.replace('%', name)),
+  )
+}
+
+/** @param onFailed Receives what a failed deploy has done. */
+export function shownStackCall(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
+  const { output } = session
+  const call = shownCall(session)
+  let endRepair: (() => void) | undefined
+  const onProgress = (event: StackEvent): void => {
+    switch (event.type) {
+      case 'change':
+        break // the result lists them
+      case 'build':
+        if (!output.options.quiet) output.say(`${event.service} | ${event.line}`)
+        break
+      case 'halted': {
+        const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'
+        output.say(`the deploy stopped half way; confirmed so far: ${sofar}; the same command goes on from here`)
+        break
+      }
+      case 'restoring':
+        endRepair = session.beginRepair()
+        break
+      case 'restored':
+        endRepair?.()
+        break
+      case 'failed':
+        onFailed?.(event.result)
+        break
+      default:
+        call.onProgress(event)
+    }
+  }
+  return { ...call, onProgress }
+}

@@ -1,0 +1,60 @@
+/** The public `doctor`: gathers the facts that its neighbours judge. */
+
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import { headOf, invalidOption } from '../../contract/call-options.js'
+import type { Diagnosis, DoctorOptions, Finding } from '../../contract/doctor.js'
+import type { HostReport, Node } from '../../contract/nodes.js'
+import { uncheckedHost } from '../../drivers/engine-store.js'
+import { engineDriverOf } from '../../model/driver-status.js'
+import { Workflow, type WorkflowWorld } from '../workflow.js'
+import { findHosts } from './hosts.js'
+import { findSafety } from './safety.js'
+import { findServices } from './services.js'
+
+export async function diagnose(world: WorkflowWorld, o: DoctorOptions | undefined): Promise<Diagnosis> {
+  const own = ['node', 'only']
+  headOf('doctor', o, own)
+  const { node, only } = o ?? {}
+  if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)
+  const flow = new Workflow(world, 'doctor', o, own)
+  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, node)
+  return { safe: findings.every(({ state }) => state !== 'stop'), findings }
+}
+
+async function findAll(flow: Workflow, ref: string | undefined): Promise<readonly Finding[]> {
+  const { cluster, call } = flow
+  // Run the calls concurrently: without a leader, each of them waits for an election.
+  const [next, { items, stale }, authority, services] = await Promise.all([
+    ref === undefined ? undefined : cluster.nodes.get(ref, call),
+    cluster.nodes.list(call),
+    cluster.ca.show(call),
+    findServices(cluster, call),
+  ])
+  const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
+  // Ask for the status last. It never waits, and counts the managers that are reachable by now.
+  const status = await cluster.clusterStatus(call)
+  const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
+  const nowMs = flow.clock.wallMs()
+  return [...findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs }), ...hosts, ...services]
+}
+
+/** A host that cannot be checked is only a warning, like its other findings. */
+async function hostReports(
+  flow: Workflow,
+  nodes: readonly Node[],
+  isStale: boolean,
+  node?: string,
+): Promise<readonly HostReport[]> {
+  const hosts = nodes.filter((each) => each.state === 'ready' && engineDriverOf(each) !== undefined)
+  const unchecked = (why: string, remedy: string): readonly HostReport[] =>
+    hosts.map(({ id, name }) => ({ node: id, nodeName: name, problems: uncheckedHost(why, remedy) }))
+  if (hosts.length === 0 || isStale) return unchecked('the cluster has no quorum', 'ask again')
+  return await checkHosts(flow, node).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) return unchecked('a manager runs an older release', 'upgrade it')
+    return unchecked(messageOf(error), 'ask again')
+  })
+}
+
+function checkHosts({ cluster, call }: Workflow, node: string | undefined): Promise<readonly HostReport[]> {
+  return cluster.nodes.checkHosts({ ...call, ...(node && { node }) })
+}

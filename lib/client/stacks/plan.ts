@@ -1,0 +1,45 @@
+/** `stacks.plan`: what a deploy would do. Changes nothing. */
+import { createHash } from 'node:crypto'
+import type { PlanOptions, StackChange, StackDiff, StackEvent, StackPlan, StackSource } from '../../contract/stacks.js'
+import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import { type PreparedDeploy, prepareDeploy } from './prepare.js'
+import { loadSource } from './source.js'
+
+export async function planStack(world: WorkflowWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
+  const { prune = false, build = true } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build })
+  const prepared = await prepareDeploy(flow, await loadSource(flow.name, source), { prune, build })
+  const { stack, services } = prepared
+  const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
+  const built = stack.builds.map(({ service }) => service)
+  // An unchanged service that lacks tasks may be one that cannot be placed.
+  const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
+  const rehearsed = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
+  const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (rehearsed.get(spec.name) ?? [])))
+  const all = await flow.cluster.services.planAll(specs, flow.call)
+  return { ...diffOf(prepared), services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined) }
+}
+
+export function diffOf(prepared: PreparedDeploy): StackDiff {
+  const { name, notHonoured, warnings } = prepared.stack
+  const { create, update, unchanged, remove } = prepared.services
+  const builds = prepared.stack.builds.map(({ service, context }) => ({ service, context }))
+  const definitions: readonly StackChange[] = [
+    ...prepared.networks.map((network) => ({ kind: 'network', action: 'create', name: network.name }) as const),
+    ...(['secret', 'config'] as const).flatMap((kind) => [
+      ...prepared[`${kind}s`].create.map((payload) => ({ kind, action: 'create', name: payload.name }) as const),
+      ...prepared[`${kind}s`].relabel.map(({ current }) => ({ kind, action: 'update', name: current.name }) as const),
+    ]),
+  ]
+  const hasChanges = [create, update, remove, builds, definitions].some((list) => list.length > 0)
+  const version = versionOf(prepared)
+  return { stack: name, version, hasChanges, create, update, unchanged, remove, builds, definitions, notHonoured, warnings }
+}
+
+/** A stack has no record, so its version is a digest of the versions of its services. */
+export function versionOf({ services: { update, unchanged, remove } }: PreparedDeploy): number {
+  const versions = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, version }) => `${id} ${version}`)
+  return createHash('sha256').update(versions.sort().join()).digest().readUInt32BE()
+}

@@ -1,0 +1,63 @@
+/** `stacks.list` and `stacks.get`. A stack has no record: it is whatever carries its label. */
+import { SkeinError } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
+import { headOf, invalidOption, withoutRequestId } from '../../contract/call-options.js'
+import type { List } from '../../contract/objects.js'
+import type { Service } from '../../contract/service-state.js'
+import type { StackDetails, StackSummary } from '../../contract/stacks.js'
+import { stackLabel } from '../../model/stack-label.js'
+import type { PlainCalls } from '../workflow.js'
+
+export async function listStacks(cluster: PlainCalls, o: Call | undefined): Promise<List<StackSummary>> {
+  headOf('stacks.list', o)
+  const all = await cluster.services.list({}, withoutRequestId(o))
+  const members = new Map<string, Service[]>()
+  for (const service of all.items) {
+    const name = service.spec.labels?.[stackLabel]
+    if (name === undefined) continue
+    if (!members.has(name)) members.set(name, [])
+    members.get(name)?.push(service)
+  }
+  return { ...all, items: byName([...members].map(([name, services]) => summaryOf(name, services))) }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+export async function getStack(cluster: PlainCalls, name: string, o: Call | undefined): Promise<StackDetails> {
+  headOf('stacks.get', o)
+  if (typeof name !== 'string') throw invalidOption('name', `stacks: expected the name of a stack, got ${typeof name}`, undefined)
+  const [filter, call] = [{ labels: { [stackLabel]: name } }, withoutRequestId(o)]
+  const lists = await Promise.all([
+    cluster.services.list(filter, call),
+    cluster.configs.list(filter, call),
+    cluster.secrets.list(filter, call),
+    cluster.networks.list(filter, call),
+  ])
+  if (lists.every(({ items }) => items.length === 0))
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${name}"; skein stack ls lists what there is`, {
+      kind: 'stack',
+      ref: name,
+    })
+  const [services, configs, secrets, networks] = lists
+  return {
+    ...summaryOf(name, services.items),
+    secrets: secrets.items,
+    configs: byName(configs.items),
+    networks: networks.items,
+    stale: lists.some(({ stale }) => stale),
+  }
+}
+
+function summaryOf(name: string, services: readonly Service[]): StackSummary {
+  const sum = (countOf: (service: Service) => number): number => services.reduce((total, each) => total + countOf(each), 0)
+  return { name, services: byName(services), running: sum(({ running }) => running), desired: sum(expectedToRun) }
+}
+
+/** A job's completed tasks are not missing, nor are those of a job that waits for its schedule. */
+function expectedToRun({ job, running, desired }: Service): number {
+  if (job === undefined) return desired
+  return job.state === 'running' || job.state === 'failed' ? Math.max(running, desired - job.completed) : running
+}
+
+function byName<Item extends { readonly name: string }>(items: readonly Item[]): readonly Item[] {
+  return [...items].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)))
+}

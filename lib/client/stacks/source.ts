@@ -1,0 +1,32 @@
+/** Checks the source that a program gives, and loads it. */
+import { resolve } from 'node:path'
+import { loadStack, loadStackText, type Stack } from '../../compose/index.js'
+import { checkVariables, withProfiles } from '../../compose/load-options.js'
+import { invalidOption, refuseUnknown } from '../../contract/call-options.js'
+import type { StackFromFiles, StackFromText, StackSource } from '../../contract/stacks.js'
+
+const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_STACK */
+export async function loadSource(call: string, source: StackSource): Promise<Stack> {
+  const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
+  const { name, file, text, loaded, env, profiles } = given
+  // A text that is missing by mistake must never fall back to the files of this machine.
+  if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)
+    throw invalidOption('source', `${call}: expected exactly one of { file }, { name, text } and { loaded }`, undefined)
+  if (loaded !== undefined) {
+    refuseUnknown(call, source, ['loaded'])
+    if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key]))) return loaded
+    throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
+  }
+  refuseUnknown(call, source, ['name', 'env', 'profiles', ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir'])])
+  const variables = withProfiles(call, checkVariables(call, env), profiles)
+  if (text !== undefined)
+    return await loadStackText(text, { stack: name as string, env: variables, files: given.files, dir: given.dir })
+  const { cwd = '.' } = given
+  const files = [file].flat()
+  if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
+  if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
+    throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
+  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd) })
+}

@@ -1,0 +1,102 @@
+/** What the steps of one long call share: the plain calls, one signal, one deadline, and the listener for progress. */
+import type { Clock } from '../base/clock.js'
+import { messageOf, SkeinError } from '../base/errors.js'
+import type { Logger } from '../base/logger.js'
+import { type Call, deadlineMsMax } from '../contract/call.js'
+import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
+import type { Coordination } from '../contract/leases.js'
+import type { Services } from '../contract/services.js'
+import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
+
+/** The calls of `Cluster` that workflows are made of. A workflow has no other way to the managers. */
+export interface PlainCalls extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor'> {
+  readonly services: Omit<Services, 'wait' | 'addresses'>
+}
+
+export interface WorkflowWorld {
+  readonly cluster: PlainCalls
+  readonly clock: Clock
+  readonly logger: Pick<Logger, 'warn'>
+}
+
+export class Workflow<in Event = never> {
+  readonly cluster: PlainCalls
+  readonly clock: Clock
+  readonly name: string
+  readonly #logger: WorkflowWorld['logger']
+  readonly #options: LongCall<Event | WaitEvent>
+  readonly #startMs: number
+  readonly #imageWarnings = new Set<string>()
+
+  /**
+   * @param name The call's public name.
+   * @param own The call's options besides those of `LongCall`.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+   */
+  constructor(world: WorkflowWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
+    refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
+    const { deadlineMs, onProgress } = o ?? {}
+    if (deadlineMs !== undefined && !(Number.isFinite(deadlineMs) && deadlineMs > 0))
+      throw invalidOption('deadlineMs', `${name}: deadlineMs: expected milliseconds above 0, got ${deadlineMs}`, deadlineMs)
+    if (onProgress !== undefined && typeof onProgress !== 'function')
+      throw invalidOption('onProgress', `${name}: onProgress: expected a function`, undefined)
+    this.cluster = world.cluster
+    this.clock = world.clock
+    this.name = name
+    this.#logger = world.logger
+    this.#options = o ?? {}
+    this.#startMs = world.clock.now()
+  }
+
+  /** Milliseconds left of the deadline, at least 1; undefined when there is none. */
+  get remainingMs(): number | undefined {
+    const { deadlineMs } = this.#options
+    return deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Math.round(this.clock.now() - this.#startMs))
+  }
+
+  /** The options for one step. */
+  get call(): Call {
+    const { remainingMs } = this
+    return { ...signalOf(this.#options), ...(remainingMs !== undefined && { deadlineMs: Math.min(remainingMs, deadlineMsMax) }) }
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_ABORTED */
+  throwIfAborted(): void {
+    const { signal } = this.#options
+    if (signal?.aborted)
+      throw new SkeinError(
+        'ERR_SKEIN_ABORTED',
+        `${this.name} was aborted by its caller`,
+        { what: this.name },
+        { cause: signal.reason },
+      )
+  }
+
+  /** A listener's mistake must not leave a change half done. */
+  emit(event: Event | WaitEvent): void {
+    try {
+      this.#options.onProgress?.(event)
+    } catch (error) {
+      this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
+    }
+  }
+
+  note(about: Remark['about'], text: string): void {
+    this.emit({ type: 'note', about, text })
+  }
+
+  warn(about: Remark['about'], text: string): void {
+    // A deploy may learn the same fact when it resolves an image, and again from an event.
+    if (about === 'image' && this.#imageWarnings.has(text)) return
+    if (about === 'image') this.#imageWarnings.add(text)
+    this.emit({ type: 'warning', about, text })
+  }
+}
+
+/** A text such as "false" would count as true, and might prune. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function refuseNonFlags(call: string, flags: Readonly<Record<string, unknown>>): void {
+  for (const [option, value] of Object.entries(flags))
+    if (value !== undefined && typeof value !== 'boolean')
+      throw invalidOption(option, `${call}: ${option}: expected true or false, got ${typeof value}`, value)
+}

@@ -1,0 +1,79 @@
+/** The public types of `waitFor` and `services.wait`, which wait for several changes at once. */
+import type { Call } from './call.js'
+import type { Service } from './service-state.js'
+import type { Goal, Progress } from './watch.js'
+
+/**
+ * Options of a call that is made of many calls. `signal` and `deadlineMs` end the call, and undo nothing. `requestId` has no
+ * effect, because each step has its own.
+ */
+export interface LongCall<Event> extends Call {
+  /**
+   * The time for the whole call, which may be more than an hour. By default each step has 10 s, a rollout is followed to its
+   * end, and any other wait ends after a minute without progress.
+   */
+  readonly deadlineMs?: number
+  /** Receives each event at once. An error that it throws is logged, and does not stop the call. */
+  readonly onProgress?: (event: Event) => void
+}
+
+/** A goal with the name that events and outcomes give it. */
+export interface NamedGoal {
+  readonly name: string
+  readonly goal: Goal
+}
+
+/** The end of waiting for one goal. */
+export interface GoalOutcome extends NamedGoal {
+  /** Undefined if the goal was reached. */
+  readonly error: Error | undefined
+  readonly running: number
+  readonly desired: number
+  /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
+  readonly away: readonly string[]
+  /** Why each slot that has no node has none. */
+  readonly unplaced: readonly string[]
+  readonly tookMs: number
+}
+
+/** What has become of a changed service. */
+export interface ServiceOutcome {
+  /** The service as it was last read. */
+  readonly service: Service
+  /** `under-way`: the call did not wait, or was aborted. `superseded`: another write has replaced this one. */
+  readonly state: 'converged' | 'under-way' | 'rolled-back' | 'paused' | 'superseded' | 'timed-out' | 'failed'
+  /** The end of the wait, with its error if it failed. Undefined in the state `under-way`. */
+  readonly waited: GoalOutcome | undefined
+}
+
+/** A message for the person who made the change. A `warning` needs attention, and a `note` explains what happens. */
+export interface Remark {
+  readonly type: 'note' | 'warning'
+  readonly about: 'image' | 'names' | 'placement' | 'rollout' | 'level' | 'network' | 'stale' | 'prune' | 'handover' | 'removal'
+  readonly text: string
+  /** Further lines. */
+  readonly details?: readonly string[]
+}
+
+/** A call may wait several times. Each wait is a `waiting`, any number of `progress`, and a `waited`. */
+export type WaitEvent =
+  | { readonly type: 'waiting'; readonly goals: readonly NamedGoal[] }
+  | { readonly type: 'progress'; readonly name: string; readonly progress: Progress }
+  /** `open` are the goals that had not ended when the wait was aborted. */
+  | { readonly type: 'waited'; readonly outcomes: readonly GoalOutcome[]; readonly open: readonly NamedGoal[] }
+  /** Goals have failed for good. `errors` has the gravest first, and the call will reject with that one. */
+  | { readonly type: 'unmet'; readonly outcomes: readonly GoalOutcome[]; readonly errors: readonly Error[] }
+  | Remark
+
+export type ServiceWaitEvent =
+  | WaitEvent
+  /** The last event of a call that rejects. */
+  | { readonly type: 'failed'; readonly error: unknown; readonly services: readonly ServiceOutcome[] }
+
+export interface ServiceWaitOptions extends LongCall<ServiceWaitEvent> {
+  /**
+   * What was done to the services. A `scale` does not wait for a paused rollout, and a `restart` waits for the run of a scheduled
+   * job. With `nothing`, the call waits for whatever rollout is under way. Default: `scale` or `deploy`, as the last write shows.
+   */
+  readonly after?: 'deploy' | 'scale' | 'restart' | 'nothing'
+}
