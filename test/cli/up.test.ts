@@ -30,7 +30,7 @@ function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof 
     invite: async (role) => `skein://${role}@127.0.0.1:4001`,
     watch: async function* () {},
     on: () => undefined,
-    nodes: { get: async () => ({ name: 'm1', labels: { zone: 'eu' }, availability: 'pause' }) } as unknown as PeerHandle['nodes'],
+    doctor: () => Promise.reject(new Error('this peer is not examined')),
     async stop() {
       stops += 1
       ended.resolve(undefined)
