@@ -12,7 +12,7 @@ export interface FileContext extends Omit<Reading, 'findings'> {
   /** The directory that `~` stands for. */
   readonly home: string | undefined
   /** Set for a stack that is given as text. */
-  readonly enclosure: Enclosure | undefined
+  readonly enclosure?: Enclosure | undefined
   readonly secrets: PayloadNames
   readonly configs: PayloadNames
   readonly networks: StackNetworks

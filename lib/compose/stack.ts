@@ -52,7 +52,6 @@ export function parseStack(
     stack,
     dir,
     home: env.HOME,
-    enclosure: undefined,
     variables: new Variables(env),
     contents,
   })
