@@ -6,13 +6,17 @@ import type { Random } from '../base/random.js'
 import { releaseLevel } from '../base/version.js'
 import type { Access, NodeCertificate } from '../model/access.js'
 import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.js'
-import type { Op } from '../model/command.js'
 import type { Node } from '../model/node.js'
 import { restoredNodeMessage } from '../model/restored-node.js'
 import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../model/volume.js'
+import { applyCommand } from '../store/apply.js'
+import type { Restoring } from '../store/backup-rule.js'
+import type { Op } from '../store/command.js'
 import { raisedFenceBase } from '../store/fences.js'
-import { applyCommand, brokenInvariants, refusalOf, Tables } from '../store/index.js'
-import type { Row } from '../store/rows.js'
+import { brokenInvariants } from '../store/invariants.js'
+import { kinds, type Row } from '../store/rows.js'
+import { refusalOf } from '../store/store.js'
+import { Tables } from '../store/tables.js'
 import type { BackupHead } from './head.js'
 
 /** The new cluster, and the manager that founds it. */
@@ -21,7 +25,7 @@ export interface Founder {
   readonly access: Access
   readonly node: { readonly id: string; readonly name: string; readonly raftId: number; readonly certificate: NodeCertificate }
   /** Seals a secret's value with the new cluster's data key. */
-  sealSecret(id: string, data: Uint8Array): Uint8Array
+  readonly sealSecret: Restoring['seal']
   /** Milliseconds since 1970. */
   readonly nowMs: number
   /** Must not be guessable. */
@@ -67,7 +71,10 @@ export class FoundedTables {
   take(row: Row): void {
     if (row.kind === 'cluster') this.#settings = row.record?.settings ?? this.#settings
     else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
-    else this.#tables.write(movedUp(row, this.#jump, this.#founder))
+    const { backup } = kinds[row.kind]
+    if (backup === 'dropped' || row.record === undefined) return
+    const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
+    if (record !== undefined) this.#tables.write({ ...row, record } as Row)
   }
 
   /**
@@ -103,29 +110,6 @@ function unlocatedPaths(tables: Tables): readonly VolumeBinding[] {
       .filter(({ name, binds }) => binds && isPath(name))
       .map(({ name }) => ({ name, node: unknownNode, nodeName: unknownNode, hasData: true }))
   })
-}
-
-/** Adds `jump` to the row's version, which preserves the order of versions. */
-function movedUp(row: Row, jump: number, { sealSecret }: Founder): Row {
-  if (row.record === undefined) return row
-  switch (row.kind) {
-    case 'service':
-      return { ...row, record: { ...row.record, version: row.record.version + jump } }
-    case 'kv':
-      return { ...row, record: { ...row.record, version: row.record.version + jump } }
-    case 'config':
-      return { ...row, record: { ...row.record, version: row.record.version + jump } }
-    case 'network':
-      return { ...row, record: { ...row.record, version: row.record.version + jump } }
-    case 'registry':
-      return { ...row, record: { ...row.record, sealed: sealSecret(row.key, row.record.sealed) } }
-    case 'secret': {
-      const { id, sealed, version } = row.record
-      return { ...row, record: { ...row.record, sealed: sealSecret(id, sealed), version: version + jump } }
-    }
-    default:
-      return row
-  }
 }
 
 function foundingOps(

@@ -1,10 +1,10 @@
 /** Tables → the bytes of a backup. Pure. */
+
 import { releaseVersion } from '../base/version.js'
 import type { Cluster } from '../model/cluster.js'
-import type { RegistryLogin } from '../model/image.js'
 import { levelOf } from '../model/level.js'
-import type { Secret } from '../model/secret.js'
 import type { PassphraseKey } from '../security/index.js'
+import type { Saving } from '../store/backup-rule.js'
 import { packRow } from '../store/row-codec.js'
 import type { Row } from '../store/rows.js'
 import { encode } from '../wire/codec.js'
@@ -26,7 +26,7 @@ export interface BackupSource {
   readonly rows: Iterable<Row>
   /** Milliseconds since 1970. */
   readonly nowMs: number
-  openSecret(secret: Secret | RegistryLogin): Uint8Array
+  readonly openSecret: Saving['unseal']
 }
 
 /** Lazily yields the file in pieces of about 128 KiB. A large row makes a larger piece. */

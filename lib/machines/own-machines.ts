@@ -20,7 +20,7 @@ export interface OwnMachinesWorld {
 
 /** What the copies need of a running manager. */
 export interface Replica extends Pick<Source, 'refresh'> {
-  readonly store: Pick<Store, 'view' | 'onMachines'>
+  readonly store: Pick<Store, 'view' | 'onWrite'>
   /** Resolves when the tables include every write committed before the call. */
   confirm(wait: Wait): Promise<void>
 }
@@ -78,7 +78,7 @@ export class OwnMachines {
     setMaxListeners(0, ended.signal)
     this.#attached = attached
     for (const copy of this.#copies.values()) start(copy, attached)
-    const unwatch = store.onMachines(() => {
+    const unwatch = store.onWrite(['machine'], () => {
       for (const copy of this.#copies.values()) copy.wake()
     })
     this.#changes.releaseAt(0)

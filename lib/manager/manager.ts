@@ -506,7 +506,7 @@ export class Manager {
       this.store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
       }),
-      this.store.onVolumes(listener),
+      this.store.onWrite(['volume'], listener),
     ]
     return () => {
       for (const each of undo) each()

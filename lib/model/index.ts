@@ -8,7 +8,7 @@
 export type { Access, NodeCertificate, Root } from './access.js'
 export { checkLabels, checkNodeDescription, checkNodeName } from './check-node.js'
 export { type Cluster, type ClusterSettings, checkClusterSettings, defaultClusterSettings } from './cluster.js'
-export type { Op, Outcome, StoreCommand, TaskObservation } from './command.js'
+export type { Outcome, TaskObservation } from './command.js'
 export type { Config } from './config.js'
 export { defaultNetwork, type Network, type NetworkRef } from './network.js'
 export type { Availability, Node, NodeDescription, NodeRole, NodeState } from './node.js'

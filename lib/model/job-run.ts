@@ -26,22 +26,3 @@ export interface SkippedTimes {
   readonly toMs: number
   readonly why: string
 }
-
-/** The leader's operations on the runs of a job. Each is skipped unless the job is at `specVersion`, so none takes effect twice. */
-export type JobOp =
-  /** Begins a scheduled run as the next spec version. `forMs` needs level 5. */
-  | {
-      readonly op: 'job.start'
-      readonly id: string
-      readonly specVersion: number
-      readonly wallMs: number
-      readonly forMs?: number
-    }
-  /** Adds a run that is `running`, or ends the latest run. */
-  | {
-      readonly op: 'job.record'
-      readonly id: string
-      readonly specVersion: number
-      readonly run: Pick<RunRecord, 'specVersion' | 'state' | 'why' | 'exitCode'>
-    }
-  | { readonly op: 'job.skip'; readonly id: string; readonly specVersion: number; readonly times: SkippedTimes }

@@ -99,22 +99,6 @@ export interface DutyRecord {
   readonly timetable?: Timetable
 }
 
-/** `wallMs` is the leader's wall clock. A command's own time can run ahead of it (see `store/leader-time`). */
-export type LeaseOp = { readonly wallMs: number } & LeaseChange
-
-export type LeaseChange =
-  /** Also ends the leases of the node's earlier processes. The new lease's id is `leaseId(nonce, version)`. */
-  | ({ readonly op: 'lease.open'; readonly nonce: string } & Omit<Lease, 'id' | 'fenceBase'>)
-  | { readonly op: 'lease.end'; readonly lease: string }
-  /** With `ifFree`, a claim that would have to wait is refused. */
-  | ({ readonly op: 'claim.ask'; readonly ifFree: boolean } & ClaimRequest)
-  | { readonly op: 'claim.drop'; readonly ticket: string }
-  | { readonly op: 'run.start'; readonly ticket: string; readonly forMs: number }
-  | ({ readonly op: 'run.skip'; readonly ticket: string; readonly why: Skip['why'] } & Span)
-  /** The run returned after its claim had ended. */
-  | { readonly op: 'run.succeed'; readonly name: string; readonly ticket: string; readonly fence: number }
-  | { readonly op: 'run.end'; readonly ticket: string; readonly fence: number; readonly error?: string }
-
 /** Includes the version, so that a delayed duplicate of the request cannot revive a lease that has ended. */
 export function leaseId(nonce: string, version: number): string {
   return `${nonce}.${version}`

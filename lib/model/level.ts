@@ -2,18 +2,11 @@
  * A cluster's level defines which commands and fields all managers support and may therefore write to the log. It only rises. A
  * manager below the level is refused, because it would build different tables from the same log.
  */
+
 import { SkeinError } from '../base/errors.js'
 import { releaseLevel, releaseVersion } from '../base/version.js'
 import type { Cluster } from './cluster.js'
-import type { Op } from './command.js'
-import type { Node } from './node.js'
-import { newestFieldOf } from './spec-level.js'
-
-/** A peer's release, and the highest cluster level that it supports. */
-export interface Software {
-  readonly version: string
-  readonly level: number
-}
+import type { Node, Software } from './node.js'
 
 export const ownSoftware: Software = { version: releaseVersion, level: releaseLevel }
 
@@ -67,84 +60,6 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
     if (why !== undefined && now < releaseLevel) because.push({ name: node.name, why, version: software?.version })
   }
   return highest > now ? { type: 'rise', level: highest } : { type: 'stay', level: now, because }
-}
-
-/** The level that each operation needs. All releases support the operations not listed here. */
-const levelNeeded: { readonly [Name in Op['op']]?: number } = {
-  'machine.open': 4,
-  'machine.append': 4,
-  'machine.piece': 4,
-  'machine.switch': 4,
-  'machine.remove': 4,
-  'machine.digest': 5,
-  'kv.check': 3,
-  'kv.lifetime': 3,
-  'kv.increment': 3,
-  'kv.expire': 3,
-  'events.add': 3,
-  'service.ensured': 3,
-  'lease.open': 3,
-  'lease.end': 3,
-  'claim.ask': 3,
-  'claim.drop': 3,
-  'run.start': 3,
-  'run.end': 3,
-  'run.skip': 5,
-  'run.succeed': 5,
-  'service.restart': 2,
-  'service.retire': 3,
-  'rollout.step': 3,
-  'rollout.steer': 3,
-  'node.drain': 3,
-  'node.drained': 3,
-  'service.write': 2,
-  'job.start': 3,
-  'job.record': 5,
-  'job.skip': 5,
-  'service.proved': 5,
-  'service.preDeployed': 3,
-  'service.certified': 3,
-  'tasks.progress': 3,
-  'registry.login': 3,
-  'registry.logout': 3,
-  'volume.adopt': 3,
-  'volume.forget': 3,
-  'volume.bind': 5,
-  'volume.mark': 5,
-  'service.imageVolumes': 5,
-}
-
-/**
- * Returns an error if the operations need a higher level. An older manager would skip them, and its tables would diverge.
- * `isPassing` is true if the only obstacles are managers that have not reported their level yet, as in a new cluster.
- */
-export function refuseAbove(
-  cluster: Cluster | undefined,
-  nodes: Iterable<Node>,
-  ops: readonly Op[],
-): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
-  const { what, level: needed } = ops.flatMap(needsOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
-  if (needed <= levelOf(cluster)) return undefined
-  const finding = findLevel(cluster, nodes)
-  const because = finding.type === 'stay' ? finding.because : []
-  const names = because.map(({ name, why, version }) => `${name} (${why === 'held' ? 'held by an operator' : (version ?? why)})`)
-  const words = `${what}: this needs every manager to understand level ${needed}, and the cluster is at level ${levelOf(cluster)}; upgrade or release ${names.join(', ') || 'the managers'}, then try again`
-  const error = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
-  return { error, isPassing: because.every(({ why }) => why === 'unknown') }
-}
-
-/** The features that an operation uses, each with its name for a refusal. */
-function needsOf(op: Op): { readonly what: string; readonly level: number }[] {
-  const needs: { what: string; level: number }[] = [
-    { what: op.op, level: Math.max(levelNeeded[op.op] ?? 1, 'engine' in op ? 3 : 1) },
-  ]
-  if (op.op.startsWith('machine.') && 'version' in op && 'name' in op)
-    needs.push({ what: `codec.version of machine ${op.name}`, level: 5 })
-  if ('spec' in op) {
-    const { path, level } = newestFieldOf(op.spec)
-    needs.push({ what: `${path} of ${op.spec.name}`, level })
-  }
-  return needs
 }
 
 /** @param version The wire version negotiated with the manager, which is at most the level that the manager supports. */

@@ -66,33 +66,6 @@ export interface MachineCommand {
   readonly version?: number
 }
 
-export type MachineOp =
-  /** Creates the record unless it exists. */
-  | { readonly op: 'machine.open'; readonly name: string; readonly version?: number }
-  /** Appends a command to the tail. The outcome's `result` is the machine's id. */
-  | { readonly op: 'machine.append'; readonly name: string; readonly data: Uint8Array; readonly version?: number }
-  /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
-  | {
-      readonly op: 'machine.piece'
-      readonly name: string
-      readonly checkpoint: string
-      readonly index: number
-      readonly number: number
-      readonly data: Uint8Array
-    }
-  /** Switches to the pending checkpoint, and drops the commands that it includes. */
-  | {
-      readonly op: 'machine.switch'
-      readonly name: string
-      readonly checkpoint: string
-      readonly pieces: number
-      readonly version?: number
-    }
-  /** Lets another version apply the next commands; 0 is code without one. Refused unless the tail is empty. */
-  | { readonly op: 'machine.version'; readonly name: string; readonly version: number }
-  | { readonly op: 'machine.digest'; readonly name: string; readonly digest: Digest }
-  | { readonly op: 'machine.remove'; readonly name: string }
-
 export const machineNameWords = 'expected 1 to 63 letters, digits, dots, dashes or underscores, the first a letter or digit'
 
 export function isMachineName(name: unknown): name is string {

@@ -1,6 +1,5 @@
 import type { NodeCertificate } from './access.js'
 import type { Declarations } from './driver-abilities.js'
-import type { Software } from './level.js'
 import type { Resources } from './resources.js'
 import type { Drain } from './rollout.js'
 
@@ -40,6 +39,12 @@ export interface DriverStatus {
   readonly allowsPrivileged?: boolean
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string
+}
+
+/** A peer's release, and the highest cluster level that it supports. */
+export interface Software {
+  readonly version: string
+  readonly level: number
 }
 
 /** The description that a peer sends when it registers. */

@@ -2,11 +2,11 @@
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSkeinError, SkeinError } from '../base/errors.js'
-import type { Op } from '../model/command.js'
 import { readIdentity, stateDirAt } from '../peer/directory/state-dir.js'
 import { type Damage, inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName } from '../raft/wal/index.js'
 import { isSealed, LogSealing, type RecordSealing } from '../security/index.js'
 import { LevelStorage } from '../storage/index.js'
+import type { Op } from '../store/command.js'
 import { decodeCommand } from '../store/index.js'
 import { dirSealing } from './dir-sealing.js'
 

@@ -1,5 +1,5 @@
 /** Splits a plan into commands of bounded size, because raft heartbeats share the thread and the link. */
-import type { Op } from '../model/command.js'
+import type { Op } from '../store/command.js'
 
 /** The limits of one command. Applying a full command blocks a manager for about 10 ms. */
 export const taskOpsMax = 1_000

@@ -4,11 +4,12 @@
  * Source: SwarmKit's constraint enforcer. Here the choice of tasks is deterministic, and a changed service moves by rolling
  * update.
  */
-import type { Op, TaskObservation } from '../model/command.js'
+import type { TaskObservation } from '../model/command.js'
 import type { Node } from '../model/node.js'
 import { addResources, fits, noResources, type Resources, subtractResources } from '../model/resources.js'
 import { displacedMessage, isTerminal, type Task } from '../model/task.js'
 import { maySuit, type SpecReader, specReader } from '../scheduler/index.js'
+import type { Op } from '../store/command.js'
 import type { View } from '../store/view.js'
 import { fencesItself } from './fencing.js'
 import { nothing, type PlanStep } from './plan.js'

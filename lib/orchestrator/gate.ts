@@ -3,7 +3,6 @@
  * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
  */
 
-import type { Op } from '../model/command.js'
 import { isFailing, reportedDeadlineMs } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
 import { isUnderWay } from '../model/rollout.js'
@@ -11,16 +10,11 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { waitsForData } from '../model/volume.js'
 import type { View } from '../store/view.js'
+import type { Gate } from './gate-state.js'
 import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
-
-export type Gate =
-  | { readonly state: 'open' }
-  /** `isStuck`: nothing under way will open the gate. The planner must emit `ops`, which move the pre-deploy task along. */
-  | { readonly state: 'wait'; readonly reason: string; readonly isStuck?: boolean; readonly ops?: readonly Op[] }
-  | { readonly state: 'failed'; readonly reason: string; readonly task?: Task }
 
 /** The gates of the services that were already looked at, by id. */
 type Seen = Map<string, Gate>

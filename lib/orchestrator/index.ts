@@ -8,7 +8,8 @@
  */
 export { planEnforcement } from './enforcer.js'
 export { fencedAfterMs, type Silence } from './fencing.js'
-export { type Gate, gateOf } from './gate.js'
+export { gateOf } from './gate.js'
+export type { Gate } from './gate-state.js'
 export { desiredOf, isIdle, isSuspended } from './global.js'
 export { heldUpdate } from './held-update.js'
 export { planJobRuns } from './jobs/plan-runs.js'

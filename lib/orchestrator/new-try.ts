@@ -1,8 +1,8 @@
 /** Lets a deploy retry failed slots even if the spec is unchanged. Pure. */
 
-import type { Op } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../model/service.js'
+import type { Op } from '../store/command.js'
 import type { View } from '../store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { overdueOf } from './jobs/run.js'

@@ -1,6 +1,7 @@
 /** The result types of planners, and helpers that build compact operations. */
-import type { Op } from '../model/command.js'
+
 import { isTerminal, type Task } from '../model/task.js'
+import type { Op } from '../store/command.js'
 import type { View } from '../store/view.js'
 
 /** One self-contained step of a plan. The caller may yield to the event loop between steps. */

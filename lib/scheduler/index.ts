@@ -9,15 +9,8 @@ export { describeReason, type PlacementReason, type PlacementReport, summaryOf }
 export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
-export {
-  obstacleFor,
-  type PlacementOptions,
-  type PlacementPlan,
-  type PlacementStep,
-  placementSteps,
-  planPlacement,
-  roomFor,
-} from './scheduler.js'
+export { obstacleFor, type PlacementOptions, type PlacementPlan, placementSteps, planPlacement, roomFor } from './scheduler.js'
 export { volumeGiverOf } from './staying.js'
+export type { PlacementStep } from './step.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
 export { homesFor, reportKeyOf } from './volumes.js'

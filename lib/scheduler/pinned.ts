@@ -4,7 +4,7 @@ import { explain } from './explain.js'
 import type { Filters } from './filters.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
-import type { PlacementStep } from './scheduler.js'
+import type { PlacementStep } from './step.js'
 
 export function placePinned(table: NodeTable, filters: Filters, group: Group, view: View, nowMs: number): PlacementStep {
   filters.fillRoom()

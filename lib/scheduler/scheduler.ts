@@ -3,9 +3,9 @@
  * The store checks each assignment again during apply.
  */
 
-import type { Op } from '../model/command.js'
 import { readSpread } from '../model/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
+import type { Op } from '../store/command.js'
 import { type Census, sharesOf } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
 import { explain, type PlacementReport } from './explain.js'
@@ -16,6 +16,7 @@ import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
 import { placeStaying } from './staying.js'
+import type { PlacementStep } from './step.js'
 import { VolumePlacer } from './volumes.js'
 
 export interface PlacementOptions {
@@ -29,12 +30,6 @@ export interface PlacementPlan {
   readonly explanations: ReadonlyMap<string, PlacementReport>
   /** True if planning stopped early. Apply `ops` and plan again. */
   readonly more: boolean
-}
-
-/** One step of a placement. The caller may yield to the event loop between steps. */
-export interface PlacementStep {
-  readonly ops: readonly Op[]
-  readonly report: PlacementReport | undefined
 }
 
 /** Plans everything that is pending, or as much as `shouldYield` allows. */

@@ -5,7 +5,7 @@ import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../sto
 import type { View } from '../store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'
-import type { PlacementStep } from './scheduler.js'
+import type { PlacementStep } from './step.js'
 
 /** The key of the report that explains a pending task. Slots with different volumes wait for different reasons. */
 export function reportKeyOf(view: View, task: Task): string {

@@ -1,10 +1,6 @@
 /** The events that watchers receive. A command produces one change for each public object that it modified. */
-import type { Cluster } from '../model/cluster.js'
-import type { Network } from '../model/network.js'
-import type { Node } from '../model/node.js'
-import type { Service } from '../model/service.js'
-import type { Task } from '../model/task.js'
-import type { KeyValue } from './view.js'
+import type { Read } from '../wire/decode.js'
+import type { Kinds, RowKind } from './rows.js'
 
 type ChangeOf<Kind extends string, Item> = (
   | { readonly type: 'set'; readonly kind: Kind; readonly version: number; readonly object: Item; readonly was: Item | undefined }
@@ -15,15 +11,10 @@ type ChangeOf<Kind extends string, Item> = (
 }
 
 /** `version` is the raft index of the command; several changes share it. */
-export type Change =
-  | ChangeOf<'cluster', Cluster>
-  | ChangeOf<'node', Node>
-  | ChangeOf<'service', Service>
-  | ChangeOf<'task', Task>
-  | ChangeOf<'network', Network>
-  | ChangeOf<'kv', KeyValue>
+export type Change = { [Kind in ChangeKind]: ChangeOf<Kind, Read<Kinds[Kind]['form']['unpack']>> }[ChangeKind]
 
-export type ChangeKind = Change['kind']
+/** The kinds of row that declare `isWatched`. */
+export type ChangeKind = { [Kind in RowKind]: true extends Kinds[Kind]['isWatched'] ? Kind : never }[RowKind]
 
 export type StoreChange =
   /** Each change has a distinct `version` from which a reader can resume. See `watch.ts`. */

@@ -1,15 +1,9 @@
 /** The writes of one command. Keeps each row's previous value, to roll back on refusal and report one change per object. Pure. */
-import type { StoreCommand } from '../model/command.js'
-import type { Change } from './changes.js'
-import type { LastGenerations } from './nouns/task/task-index.js'
-import { type Row, slotKey } from './rows.js'
-import type { Tables } from './tables.js'
 
-interface ForgottenSlots {
-  readonly kind: 'slots'
-  readonly service: string
-  readonly slots: LastGenerations
-}
+import type { CommandHead } from '../model/command.js'
+import type { Change } from './changes.js'
+import { kinds, type Row } from './rows.js'
+import type { Tables } from './tables.js'
 
 export class Draft {
   readonly tables: Tables
@@ -17,22 +11,22 @@ export class Draft {
   readonly version: number
   /** Raft term of the command. */
   readonly term: number
-  /** See `StoreCommand.atMs`. */
+  /** See `CommandHead.atMs`. */
   readonly atMs: number
-  /** See `StoreCommand.wallMs`. */
+  /** See `CommandHead.wallMs`. */
   readonly wallMs: number
-  /** See `StoreCommand.by`. */
+  /** See `CommandHead.by`. */
   readonly by: string
   /** A number for the caller. It is kept with the outcome, so a retry gets it too. */
   result: number | undefined
-  /** Previous values of the rows, in the order of their first write. */
-  readonly #was: (Row | ForgottenSlots)[] = []
+  /** Previous values of the rows, in the order of their first write, and the functions of `onUndo` among them. */
+  readonly #was: (Row | (() => void))[] = []
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
 
   constructor(
     tables: Tables,
     version: number,
-    { atMs, wallMs = atMs, by }: Pick<StoreCommand, 'atMs' | 'wallMs' | 'by'>,
+    { atMs, wallMs = atMs, by }: Pick<CommandHead, 'atMs' | 'wallMs' | 'by'>,
     term = 0,
   ) {
     this.tables = tables
@@ -44,8 +38,8 @@ export class Draft {
   }
 
   /** The written rows as they were before the command. */
-  get previous(): readonly (Row | ForgottenSlots)[] {
-    return this.#was
+  get previous(): readonly Row[] {
+    return this.#was.filter((was) => typeof was !== 'function')
   }
 
   write(row: Row): void {
@@ -53,18 +47,16 @@ export class Draft {
     this.tables.write(row)
   }
 
-  /** Deletes the generation counters of a service that has no tasks. */
-  forgetSlots(service: string): void {
-    this.#was.push({ kind: 'slots', service, slots: this.tables.forgetSlots(service) })
+  /** For a change of very many rows that bypasses `write`. Such a change reaches no watcher and makes no event. */
+  onUndo(undo: () => void): void {
+    this.#was.push(undo)
   }
 
   /** Rolls back in reverse order, so that a name which moved between records returns to its first owner. */
   undo(): void {
     for (const was of this.#was.reverse()) {
-      if (was.kind !== 'slots') this.tables.write(was)
-      else
-        for (const { slot, lastGeneration } of was.slots)
-          this.tables.write({ kind: 'slot', key: slotKey(was.service, slot), record: lastGeneration })
+      if (typeof was === 'function') was()
+      else this.tables.write(was)
     }
     this.#was.length = 0
     this.#touched.clear()
@@ -81,7 +73,7 @@ export class Draft {
   changes(): readonly Change[] {
     const changes: Change[] = []
     for (const was of this.#was) {
-      if (was.kind === 'slots') continue
+      if (typeof was === 'function' || !kinds[was.kind].isWatched) continue
       const change = changeOf(was, this.tables.read(was), this.version, this.atMs)
       if (change !== undefined) changes.push(change)
     }
@@ -91,17 +83,7 @@ export class Draft {
 
 function changeOf({ kind, record: was }: Row, { record: object }: Row, version: number, atMs: number): Change | undefined {
   if (was === object) return undefined
-  switch (kind) {
-    case 'cluster':
-    case 'node':
-    case 'service':
-    case 'task':
-    case 'network':
-    case 'kv':
-      // Both records have this kind, but TypeScript cannot infer that from the union.
-      if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change
-      return { type: 'removed', kind, version, atMs, was } as Change
-    default:
-      return undefined
-  }
+  // Both records have this kind, but TypeScript cannot infer that from the union.
+  if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change
+  return { type: 'removed', kind, version, atMs, was } as Change
 }

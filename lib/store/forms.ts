@@ -1,4 +1,4 @@
-/** The parts from which `row-codec` builds the stored form of each kind of row. */
+/** The parts from which a noun builds the stored form of its rows. */
 import { anything, array, badMessage, natural, type Reader, record, string } from '../wire/decode.js'
 
 export interface Form<T> {

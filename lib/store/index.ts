@@ -5,11 +5,14 @@
  * Source: Docker Swarm's store.
  * @module
  */
+
+export type { KeyValue } from '../model/kv.js'
 export { type Applied, applyCommand } from './apply.js'
 export type { Change, ChangeKind, StoreChange } from './changes.js'
 export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
 export { keyBytesMax, valueBytesMax } from './nouns/kv/ops.js'
+export { requestsKept } from './nouns/request/rows.js'
 export {
   managersOf,
   newestTask,
@@ -32,7 +35,7 @@ export {
   type StoreOptions,
   type SubmitOptions,
 } from './store.js'
-export { requestsKept, Tables } from './tables.js'
+export { Tables } from './tables.js'
 export { type Transaction, type TransactionOptions, transact } from './transaction.js'
-export type { KeyValue, View } from './view.js'
+export type { View } from './view.js'
 export { markEveryMs, queuedMax, retainedMax, type WatchOptions } from './watch.js'

@@ -1,5 +1,6 @@
 import { SkeinError } from '../base/errors.js'
 import { checkLabels } from '../model/check-node.js'
+import { type Reader, string } from '../wire/decode.js'
 
 type Labels = Readonly<Record<string, string>>
 
@@ -24,3 +25,6 @@ export function mergeLabels(was: Labels, changes: Readonly<Record<string, string
 export function labelsBytes(labels: Labels): number {
   return Object.entries(labels).reduce((sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(value), 0)
 }
+
+/** In an operation, null removes the label. */
+export const labelChange: Reader<string | null> = (value, path) => (value === null ? null : string(value, path))

@@ -5,7 +5,7 @@
  * Certificates and schedules must use the wall clock.
  */
 import type { Clock } from '../base/clock.js'
-import type { Op, StoreCommand } from '../model/command.js'
+import { type Op, operationOf, type StoreCommand } from './command.js'
 import type { View } from './view.js'
 
 /** Smaller differences between the clocks are ignored, so that two reads of one time give the same result. */
@@ -53,7 +53,7 @@ export class LeaderTime {
 
   /** The timestamps of a new command in a cluster at `level`. */
   stamp(ops: readonly Op[], level: number): Pick<StoreCommand, 'atMs' | 'wallMs'> {
-    if (!ops.some(checksCertificateExpiry)) return { atMs: this.now() }
+    if (!ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     const wallMs = this.#clock.wallMs()
     // Managers below level 3 do not know `wallMs` and compare certificates with `atMs`.
     return level < 3 ? { atMs: wallMs } : { atMs: this.now(), wallMs }
@@ -62,9 +62,4 @@ export class LeaderTime {
   #extrapolated(): number {
     return this.#latest.atMs + Math.floor(this.#clock.now() - this.#latest.monotonicMs)
   }
-}
-
-/** These operations stop refusing former nodes whose certificates have expired. See `keepOut` in apply-node.ts. */
-function checksCertificateExpiry({ op }: Op): boolean {
-  return op === 'node.create' || op === 'nodes.forget'
 }

@@ -27,15 +27,15 @@ export class NamedTable<T> {
     return this.#items.values()
   }
 
-  set(id: string, item: T): void {
-    this.#forgetName(id)
-    this.#idByName.set(this.#nameOf(item), id)
-    this.#items.set(id, item)
+  rows<Kind>(kind: Kind) {
+    return this.#items.rows(kind)
   }
 
-  delete(id: string): void {
+  /** Undefined deletes the record. */
+  put(id: string, item: T | undefined): void {
     this.#forgetName(id)
-    this.#items.delete(id)
+    if (item !== undefined) this.#idByName.set(this.#nameOf(item), id)
+    this.#items.put(id, item)
   }
 
   #forgetName(id: string): void {

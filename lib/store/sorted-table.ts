@@ -4,6 +4,7 @@
  * Keys are stored in chunks, so an insert or delete shifts only one chunk. Chunks are copied on write, so an iterator sees the
  * table as it was when the iterator was created.
  */
+
 export class SortedTable<T> {
   readonly #items = new Map<string, T>()
   /** Keys ascend within and across chunks. No chunk is empty. */
@@ -51,6 +52,21 @@ export class SortedTable<T> {
     chunk.keys.splice(place, 1)
     chunk.items.splice(place, 1)
     if (chunk.keys.length === 0) this.#replace(at, 1)
+  }
+
+  /** Undefined deletes the key. */
+  put(key: string, item: T | undefined): void {
+    if (item === undefined) this.delete(key)
+    else this.set(key, item)
+  }
+
+  /** The entries as rows of the store. */
+  rows<Kind>(kind: Kind): Generator<{ readonly kind: Kind; readonly key: string; readonly record: T }> {
+    return entriesFrom(this.#read(), '', (chunk, place) => ({
+      kind,
+      key: chunk.keys[place] as string,
+      record: itemAt(chunk, place),
+    }))
   }
 
   keys(): Generator<string> {

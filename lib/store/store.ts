@@ -1,21 +1,23 @@
 /** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
+
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
-import type { Op, Outcome, StoreCommand } from '../model/command.js'
+import type { Outcome } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import type { Storage } from '../storage/index.js'
 import { AppliedNote } from './applied-note.js'
 import { applyCommand } from './apply.js'
 import type { Change, StoreChange } from './changes.js'
+import { type Op, operationOf, type StoreCommand } from './command.js'
 import { decodeCommand, encodeCommand } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import { decide } from './nouns/service/decide.js'
-import type { Row } from './rows.js'
+import type { Row, RowKind } from './rows.js'
 import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
 import type { View } from './view.js'
@@ -40,9 +42,9 @@ export interface StoreOptions {
 export interface SubmitOptions {
   /** Reusing an id makes a retry safe. Default: a new id. */
   readonly requestId?: string
-  /** See `StoreCommand.by`. */
+  /** See `CommandHead.by`. */
   readonly by: string
-  /** See `StoreCommand.who`. */
+  /** See `CommandHead.who`. */
   readonly who?: string | undefined
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
@@ -63,13 +65,11 @@ export class Store implements AsyncDisposable {
   readonly #note: AppliedNote | undefined
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
-  readonly #machineListeners = new Set<() => void>()
-  readonly #volumeListeners = new Set<() => void>()
+  readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
   /** Changes that have been applied but not yet sent to watchers. */
   #unpublished: Change[] = []
-  #hasVolumeChanged = false
 
   /**
    * Opens an empty store: raft restores its snapshot and applies its entries.
@@ -126,7 +126,6 @@ export class Store implements AsyncDisposable {
     this.time.advanceTo(command.atMs)
     const { outcome, changes } = applyCommand(tables, command, index, term)
     for (const change of changes) this.#unpublished.push(change)
-    this.#hasVolumeChanged ||= command.ops.some(({ op }) => op.startsWith('volume.'))
     return outcome
   }
 
@@ -137,9 +136,11 @@ export class Store implements AsyncDisposable {
     this.#unpublished = []
     this.#note?.reached(this.#tables.version)
     this.#publish(changes)
-    if (this.#hasVolumeChanged) for (const listener of this.#volumeListeners) listener()
-    this.#hasVolumeChanged = false
-    if (this.#tables.machines.takeChanged()) for (const listener of this.#machineListeners) listener()
+    for (const each of this.#writeListeners) {
+      const was = each.writes
+      each.writes = this.#writesOf(each.kinds)
+      if (each.writes !== was) each.listener()
+    }
   }
 
   /** A snapshot of the tables as of this call. Encoding is lazy and yields to the event loop between chunks. */
@@ -164,7 +165,10 @@ export class Store implements AsyncDisposable {
     this.#note?.reached(index)
     this.#watchers.reset(index)
     for (const listener of this.#listeners) listener([], index)
-    for (const listener of this.#machineListeners) listener()
+    for (const each of this.#writeListeners) {
+      each.writes = this.#writesOf(each.kinds)
+      each.listener()
+    }
   }
 
   /**
@@ -196,8 +200,7 @@ export class Store implements AsyncDisposable {
   async #submit(ops: readonly Op[], options: SubmitOptions): Promise<Accepted> {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
     const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
-    // Key writes make no events, so their entries need not grow.
-    const who = ops[0]?.op.startsWith('kv.') || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
+    const who = (ops[0] && operationOf(ops[0]).isAnonymous) || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
     const data = encodeCommand(who === undefined ? command : { ...command, who })
     if (this.#propose === undefined) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
@@ -227,30 +230,28 @@ export class Store implements AsyncDisposable {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Like `onChange`, for the tables of state machines. Their rows make no changes for watchers. */
-  onMachines(listener: () => void): () => void {
-    this.#machineListeners.add(listener)
-    return () => this.#machineListeners.delete(listener)
-  }
-
-  /** Like `onMachines`, for commands that bind or release a volume. */
-  onVolumes(listener: () => void): () => void {
-    this.#volumeListeners.add(listener)
-    return () => this.#volumeListeners.delete(listener)
+  /** Like `onChange`, for rows that watchers do not see. The listener is called after a batch that wrote one, and after a restore. */
+  onWrite(kinds: readonly RowKind[], listener: () => void): () => void {
+    const entry = { kinds, listener, writes: this.#writesOf(kinds) }
+    this.#writeListeners.add(entry)
+    return () => this.#writeListeners.delete(entry)
   }
 
   /** Ends every watch and records the applied index. Idempotent. */
   async close(): Promise<void> {
     this.#watchers.close()
     this.#listeners.clear()
-    this.#machineListeners.clear()
-    this.#volumeListeners.clear()
+    this.#writeListeners.clear()
     await this.#note?.close()
     this.#closed.resolve(undefined)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #writesOf(kinds: readonly RowKind[]): number {
+    return kinds.reduce((sum, kind) => sum + this.#tables.writesOf(kind), 0)
   }
 
   #publish(changes: readonly Change[]): void {

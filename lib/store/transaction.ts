@@ -1,6 +1,6 @@
 /** A transaction reads a view, collects operations and submits them as one command. */
 import { isSkeinError } from '../base/errors.js'
-import type { Op } from '../model/command.js'
+import type { Op } from './command.js'
 import type { Store, SubmitOptions } from './store.js'
 import type { View } from './view.js'
 

@@ -12,7 +12,7 @@ import { unknownNode } from '../../lib/model/volume.js'
 import { makeSealKey } from '../../lib/security/index.js'
 import { applyCommand } from '../../lib/store/apply.js'
 import { brokenInvariants, snapshotChunks, Tables, tablesFromChunks } from '../../lib/store/index.js'
-import { slotKey } from '../../lib/store/rows.js'
+import { slotKey } from '../../lib/store/nouns/service/keys.js'
 import { someAccess } from '../store/access.js'
 import { command, commands } from '../store/commands.js'
 

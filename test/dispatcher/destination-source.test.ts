@@ -3,8 +3,8 @@ import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { RouteTable } from '../../lib/discovery/index.js'
 import { RouteSource } from '../../lib/dispatcher/destination-source.js'
-import type { Op } from '../../lib/model/command.js'
 import { taskId } from '../../lib/model/task.js'
+import type { Op } from '../../lib/store/command.js'
 import { found, node, openHarness } from '../store/harness.js'
 
 const [id, nodeId] = ['web000000000', 'node00000000']

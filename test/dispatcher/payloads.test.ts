@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { AssignedPayload, Assignments } from '../../lib/contract/peers/session.js'
 import { AssignmentFeed } from '../../lib/dispatcher/assignments.js'
-import type { Op } from '../../lib/model/command.js'
+import type { Op } from '../../lib/store/command.js'
 import type { View } from '../../lib/store/view.js'
 import { node, openHarness } from '../store/harness.js'
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { Digests } from '../../lib/machines/digests.js'
 import { resultOf } from '../../lib/machines/results.js'
 import { type Candidate, type Choice, chooseForCommand, chooseUpgrade } from '../../lib/manager/machines/choose-copy.js'
-import type { Op } from '../../lib/model/command.js'
+import type { Op } from '../../lib/store/command.js'
 import { found, node, openHarness } from '../store/harness.js'
 
 /** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their place. */

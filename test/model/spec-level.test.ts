@@ -1,10 +1,10 @@
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
-import { refuseAbove } from '../../lib/model/level.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 import { newestFieldOf } from '../../lib/model/spec-level.js'
 import { levelOfTask } from '../../lib/model/task-level.js'
+import { refuseAbove } from '../../lib/store/level-reached.js'
 
 const specWith = (more: object, task: object = {}) => ({ name: 'web', ...more, task: { command: ['x'], ...task } }) as ServiceSpec
 

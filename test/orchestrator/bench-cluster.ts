@@ -1,7 +1,6 @@
 /** A simulated cluster with real planners and tables. The test controls the nodes and the time. */
 import { isSkeinError } from '../../lib/base/errors.js'
 import { defaultClusterSettings } from '../../lib/model/cluster.js'
-import type { Op } from '../../lib/model/command.js'
 import type { Node } from '../../lib/model/node.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 import { rank, type Task, type TaskState } from '../../lib/model/task.js'
@@ -16,6 +15,7 @@ import {
 } from '../../lib/orchestrator/index.js'
 import { planPlacement } from '../../lib/scheduler/index.js'
 import { applyCommand } from '../../lib/store/apply.js'
+import type { Op } from '../../lib/store/command.js'
 import { LeaderTime } from '../../lib/store/leader-time.js'
 import { Tables } from '../../lib/store/tables.js'
 import { someAccess } from '../store/access.js'

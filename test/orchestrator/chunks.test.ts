@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { chunksOf, planChunkBytesMax, sizeOf, taskOpsMax } from '../../lib/orchestrator/chunks.js'
+import type { Op } from '../../lib/store/command.js'
 
 const handles = (count: number): number[] => Array.from({ length: count }, (_, index) => index)
 const total = (ops: readonly Op[]): number => ops.reduce((sum, op) => sum + sizeOf(op).tasks, 0)

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { meetsConstraints } from '../../lib/model/constraints.js'
 import { isTerminal, rank, type Task } from '../../lib/model/task.js'
 import { isCurrent, planEnforcement, planReaping, planServices, runPlanner } from '../../lib/orchestrator/index.js'
 import { provenMs } from '../../lib/orchestrator/shrink.js'
 import { groupKeyOf, planPlacement } from '../../lib/scheduler/index.js'
+import type { Op } from '../../lib/store/command.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 

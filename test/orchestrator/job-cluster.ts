@@ -1,10 +1,10 @@
 /** The simulated cluster, by default at level 3, with the planner of job runs. */
 import type { Service } from '../../lib/contract/service-state.js'
 import { presentService } from '../../lib/manager/control/present.js'
-import type { Op } from '../../lib/model/command.js'
 import type { Availability } from '../../lib/model/node.js'
 import type { TaskState } from '../../lib/model/task.js'
 import { planJobRuns } from '../../lib/orchestrator/index.js'
+import type { Op } from '../../lib/store/command.js'
 import { BenchCluster } from './bench-cluster.js'
 
 export class JobCluster extends BenchCluster {

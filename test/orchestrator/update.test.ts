@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import type { Task } from '../../lib/model/task.js'
 import { isCurrent } from '../../lib/orchestrator/index.js'
+import type { Op } from '../../lib/store/command.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
 
 function running(shape: ServiceShape): { cluster: BenchCluster; web: string } {

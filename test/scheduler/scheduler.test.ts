@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import type { Task } from '../../lib/model/task.js'
 import { describeReason, groupKeyOf, type PlacementReport, planPlacement, summaryOf } from '../../lib/scheduler/index.js'
+import type { Op } from '../../lib/store/command.js'
 import { BenchCluster, type ServiceShape } from '../orchestrator/bench-cluster.js'
 
 const mebibyte = 2 ** 20

@@ -1,9 +1,9 @@
 // Random commands over a small world, so that names, ids, slots and handles collide often.
 import fc from 'fast-check'
 import { defaultClusterSettings } from '../../lib/model/cluster.js'
-import type { Op, StoreCommand } from '../../lib/model/command.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 import { type TaskState, taskStates } from '../../lib/model/task.js'
+import type { Op, StoreCommand } from '../../lib/store/command.js'
 import { someAccess } from './access.js'
 
 export const serviceIds = ['service00001', 'service00002', 'service00003']

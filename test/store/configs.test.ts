@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { payloadBytesMax } from '../../lib/model/payload.js'
+import type { Op } from '../../lib/store/command.js'
 import { resolveConfig, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { found, openHarness } from './harness.js'

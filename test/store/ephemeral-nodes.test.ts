@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import type { NodeState } from '../../lib/model/node.js'
+import type { Op } from '../../lib/store/command.js'
 import { resolveNode } from '../../lib/store/index.js'
 import { clusterWrites, found, node, openHarness, put, service } from './harness.js'
 

@@ -1,8 +1,8 @@
 // A store whose proposals commit at once, as with a single manager.
 import { seededRandom } from '../../lib/base/random.js'
 import { defaultClusterSettings } from '../../lib/model/cluster.js'
-import type { Op } from '../../lib/model/command.js'
 import type { Storage } from '../../lib/storage/index.js'
+import type { Op } from '../../lib/store/command.js'
 import { type Propose, Store } from '../../lib/store/store.js'
 import type { Tables } from '../../lib/store/tables.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'

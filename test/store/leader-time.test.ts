@@ -1,6 +1,6 @@
 import t from 'tap'
 import { refusedNodes } from '../../lib/model/cluster.js'
-import type { Op } from '../../lib/model/command.js'
+import type { Op } from '../../lib/store/command.js'
 import { decodeCommand } from '../../lib/store/index.js'
 import { found, type Harness, openHarness, put, service } from './harness.js'
 

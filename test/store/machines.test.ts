@@ -1,6 +1,7 @@
 import t from 'tap'
-import { type Machine, type MachineOp, machinesMax, tailBytesMax } from '../../lib/model/machine.js'
+import { type Machine, machinesMax, tailBytesMax } from '../../lib/model/machine.js'
 import { brokenInvariants, type Tables } from '../../lib/store/index.js'
+import type { MachineOp } from '../../lib/store/nouns/machine/ops.js'
 import { refuseFullTail } from '../../lib/store/nouns/machine/ops.js'
 import { description, found, openHarness } from './harness.js'
 

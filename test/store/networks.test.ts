@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { defaultNetwork, networksMax, networksOfClusterMax } from '../../lib/model/network.js'
+import type { Op } from '../../lib/store/command.js'
 import { resolveNetwork, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { nodesBytesMax, nodesMax } from '../../lib/model/node.js'
+import type { Op } from '../../lib/store/command.js'
 import { snapshotChunks, type Tables, tablesFromChunks } from '../../lib/store/index.js'
 import { clusterWrites, description, found, node, openHarness } from './harness.js'
 

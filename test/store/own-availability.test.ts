@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import type { Availability } from '../../lib/model/node.js'
+import type { Op } from '../../lib/store/command.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { found, node, openHarness } from './harness.js'
 

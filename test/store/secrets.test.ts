@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { Op } from '../../lib/model/command.js'
 import { checkPayload, payloadBytesMax } from '../../lib/model/payload.js'
 import { sealingBytesMax } from '../../lib/model/secret.js'
+import type { Op } from '../../lib/store/command.js'
 import { resolveSecret, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'

@@ -3,9 +3,8 @@ import { setImmediate } from 'node:timers/promises'
 import { backupBytes } from '../../backup/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { RegistryLogin } from '../../model/image.js'
-import type { Secret } from '../../model/secret.js'
 import type { PassphraseKey } from '../../security/index.js'
+import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 
 export interface BackupWorld {
@@ -16,7 +15,7 @@ export interface BackupWorld {
   /** As `ControlWorld.linearizable`. */
   linearizable(deadlineMs: number): Promise<void>
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Secret | RegistryLogin): Uint8Array
+  openSecret(secret: Sealed): Uint8Array
 }
 
 /**
@@ -34,26 +33,11 @@ export async function* backup(
   const { cluster, version: index } = store.view()
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
-  const source = { cluster, index, rows: store.rows(), nowMs: clock.wallMs(), openSecret: opener(openSecret) }
+  const source = { cluster, index, rows: store.rows(), nowMs: clock.wallMs(), openSecret }
   for (const piece of backupBytes(source, key)) {
     if (signal?.aborted) return
     yield piece
     // Yield to the event loop between chunks, so that a fast reader cannot starve heartbeats and elections.
     await setImmediate()
-  }
-}
-
-function opener(open: BackupWorld['openSecret']): BackupWorld['openSecret'] {
-  return (secret) => {
-    try {
-      return open(secret)
-    } catch (cause) {
-      const [what, remedy] =
-        'name' in secret
-          ? [`secret ${secret.name}`, 'remove it (skein secret rm), then create it again']
-          : [`login to ${secret.id}`, 'log in again (skein registry login)']
-      const words = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
-      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: what }, { cause })
-    }
   }
 }

@@ -11,10 +11,9 @@ import type { AskTask } from '../../contract/peers/task-access.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
-import type { RegistryLogin } from '../../model/image.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
-import type { Secret } from '../../model/secret.js'
 import type { Task as TaskRecord } from '../../model/task.js'
+import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
@@ -65,7 +64,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array
   /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Secret | RegistryLogin): Uint8Array
+  openSecret(secret: Sealed): Uint8Array
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */

@@ -2,7 +2,7 @@
 
 import type { CallHead } from '../../contract/call.js'
 import type { ControlVerbs, Verb } from '../../contract/control.js'
-import type { Op } from '../../model/command.js'
+import type { Op } from '../../store/command.js'
 import { refusalOf } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 

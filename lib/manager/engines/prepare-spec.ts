@@ -1,8 +1,8 @@
 /** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
 import type { CallHead } from '../../contract/call.js'
-import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
+import type { Op } from '../../store/command.js'
 import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
 import { adoptVolumes } from '../volumes/adopt.js'

@@ -1,7 +1,7 @@
 /** The first command of a new cluster: it creates the cluster record and the founding managers. Pure. */
 import { releaseLevel } from '../../base/version.js'
 import { defaultClusterSettings } from '../../model/cluster.js'
-import type { Op } from '../../model/command.js'
+import type { Op } from '../../store/command.js'
 import { type LevelFacts, levelOp } from '../keepers/level-op.js'
 import type { Founding } from '../options.js'
 import { certificateFacts } from './join-server.js'

@@ -14,7 +14,6 @@ import type {
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Access, NodeCertificate } from '../../model/access.js'
 import { type Cluster, isRefused, refusedNodes } from '../../model/cluster.js'
-import type { Op } from '../../model/command.js'
 import { type Keyring, rotationDueInMs } from '../../model/keyring.js'
 import type { Node, NodeRole } from '../../model/node.js'
 import { withRestored } from '../../model/restored-node.js'
@@ -41,6 +40,7 @@ import {
   trustOf,
   withNextKeyring,
 } from '../../security/index.js'
+import type { Op } from '../../store/command.js'
 import { broughtLabelsBytesMax, labelsBytes } from '../../store/labels.js'
 import type { Store } from '../../store/store.js'
 

@@ -1,5 +1,5 @@
 /** Builds the operation that raises the cluster's level. Pure. */
-import type { Op } from '../../model/command.js'
+import type { Op } from '../../store/command.js'
 
 export interface LevelFacts {
   /** The cluster's level so far. */

@@ -4,7 +4,8 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Copy } from '../../machines/index.js'
-import { isCheckpointDue, type MachineOp } from '../../model/machine.js'
+import { isCheckpointDue } from '../../model/machine.js'
+import type { MachineOp } from '../../store/nouns/machine/ops.js'
 import type { Accepted, Store, SubmitOptions } from '../../store/store.js'
 
 export interface CheckpointWorld {

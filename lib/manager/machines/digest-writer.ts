@@ -2,7 +2,8 @@
 import type { Clock } from '../../base/clock.js'
 import type { Copy } from '../../machines/index.js'
 import { levelOf } from '../../model/level.js'
-import { digestLevel, type MachineOp } from '../../model/machine.js'
+import { digestLevel } from '../../model/machine.js'
+import type { MachineOp } from '../../store/nouns/machine/ops.js'
 import type { Store } from '../../store/store.js'
 
 export interface DigestWorld {

@@ -1,11 +1,12 @@
 /** What managers ask each other about a machine, with the method `machine.call`. */
+
 import type { CallHead } from '../../contract/call.js'
 import type { MachineVerbs } from '../../contract/machine-verbs.js'
 import type { MachineAnswer } from '../../contract/machines.js'
 import type { CopyReport } from '../../machines/index.js'
-import type { MachineOp } from '../../model/machine.js'
-import type { Accepted } from '../../store/index.js'
-import { machineOpReaders } from '../../store/nouns/machine/rows.js'
+import { type MachineOp, machineOps } from '../../store/nouns/machine/ops.js'
+import { readerOf } from '../../store/operation.js'
+import type { Accepted } from '../../store/store.js'
 import { array, boolean, bytes, natural, number, object, optional, read, string, tagged } from '../../wire/decode.js'
 
 /** With `isLastResort`, a copy that cannot serve waits or explains itself. Otherwise the answer is null. */
@@ -52,7 +53,7 @@ const reader = tagged('type', {
   propose: object({ ...serve, command: bytes, version: optional(natural) }),
   query: object({ ...serve, message: bytes }),
   checkpoint: named,
-  write: object({ ...head, ops: array(tagged('op', machineOpReaders)) }),
+  write: object({ ...head, ops: array(readerOf(machineOps)) }),
   refresh: named,
 })
 

@@ -1,10 +1,10 @@
 /** Finds the volumes of a spec that an engine has already. */
 import { SkeinError } from '../../base/errors.js'
-import type { Op } from '../../model/command.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import type { Node } from '../../model/node.js'
 import type { ResolvedServiceSpec } from '../../model/service.js'
 import { boundVolumesOf, volumesOf } from '../../model/volume.js'
+import type { Op } from '../../store/command.js'
 import { hasMarks } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { type Answered, type Engines, lookUpMs } from '../engines/engines.js'

@@ -1,8 +1,8 @@
 /** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
 import { SkeinError } from '../../base/errors.js'
-import type { Op } from '../../model/command.js'
 import { displacedMessage, isTerminal, rank, type Task } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
+import type { Op } from '../../store/command.js'
 import { boundVolumesOfTask, homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 

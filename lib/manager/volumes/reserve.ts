@@ -2,11 +2,12 @@
  * Chooses one node for data that several services tie together. A stack's services are created one by one, and the first of them
  * would be placed before the scheduler knows of the others. Pure.
  */
-import type { Op } from '../../model/command.js'
+
 import type { Node } from '../../model/node.js'
 import { addResources, fits, noResources } from '../../model/resources.js'
 import { dataOf, isPath, keyOf } from '../../model/volume.js'
 import { bindingsOfPath, couldRun, tiedTo } from '../../scheduler/index.js'
+import type { Op } from '../../store/command.js'
 import { homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import type { AdoptOp, Planned } from './adopt.js'

@@ -1,7 +1,7 @@
 /** Keeps the records of a job's runs in step with its tasks, and ends a run at its deadline. Needs level 5. Pure. */
 import { clipped } from '../../model/event.js'
-import type { JobOp } from '../../model/job-run.js'
 import type { Service } from '../../model/service.js'
+import type { JobOp } from '../../store/nouns/service/job-ops.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { outcomeOf, type Run } from './run.js'
 

@@ -2,11 +2,12 @@
  * Decides when a scheduled job runs, and which of its times are skipped. The last time that was served or skipped is stored, so a
  * new leader neither repeats nor drops a run. Pure.
  */
-import type { Op } from '../../model/command.js'
+
 import { cronFault, nextCronMs, timezoneFault } from '../../model/cron.js'
 import { levelOf } from '../../model/level.js'
 import type { ResolvedSchedule } from '../../model/mode.js'
 import type { Service } from '../../model/service.js'
+import type { Op } from '../../store/command.js'
 import type { View } from '../../store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
 import { outcomeOf, type Run } from './run.js'

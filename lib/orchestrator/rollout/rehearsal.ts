@@ -3,13 +3,14 @@
  * the workers and the time are simulated. Pure.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { Op, TaskObservation } from '../../model/command.js'
+import type { TaskObservation } from '../../model/command.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { ServicePlan } from '../../model/service-plan.js'
 import { isTerminal, rank, type Task, type TaskState } from '../../model/task.js'
 import { type PlacementReport, placementSteps } from '../../scheduler/index.js'
 import { applyCommand } from '../../store/apply.js'
 import type { Change } from '../../store/changes.js'
+import type { Op } from '../../store/command.js'
 import { decide } from '../../store/nouns/service/decide.js'
 import type { Row } from '../../store/rows.js'
 import { refusalOf } from '../../store/store.js'

@@ -1,10 +1,10 @@
 /** Builds the operation that restores a kept version. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
-import type { Op } from '../../model/command.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
+import type { Op } from '../../store/command.js'
 import { idsIn } from '../../store/nouns/service/ops.js'
 import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'

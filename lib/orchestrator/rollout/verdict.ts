@@ -1,10 +1,10 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../base/errors.js'
-import type { Op } from '../../model/command.js'
 import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../model/rollout.js'
 import { taskId } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
+import type { Op } from '../../store/command.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'

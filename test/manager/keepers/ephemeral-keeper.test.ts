@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { EphemeralKeeper, shownMs } from '../../../lib/manager/keepers/ephemeral-keeper.js'
-import type { Op } from '../../../lib/model/command.js'
+import type { Op } from '../../../lib/store/command.js'
 import { found, openHarness } from '../../store/harness.js'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

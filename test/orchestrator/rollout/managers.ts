@@ -1,6 +1,6 @@
 /** Three managers with the real raft core, command codec and store. The leader can be lost at any point of a command. */
 import assert from 'node:assert/strict'
-import type { Op } from '../../../lib/model/command.js'
+import type { Op } from '../../../lib/store/command.js'
 import { applyCommand, decodeCommand, encodeCommand, Tables } from '../../../lib/store/index.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
 import { packRow, unpackRow } from '../../../lib/store/row-codec.js'

@@ -1,12 +1,12 @@
 /** Tables, by default at level 3, with simulated workers and time. The first word of a task's command decides how the task behaves. */
 import assert from 'node:assert/strict'
-import type { Op } from '../../../lib/model/command.js'
 import { type Node, stoppedNodeMessage } from '../../../lib/model/node.js'
 import type { Rollout } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
 import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
 import { drainOps, newDeploy } from '../../../lib/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../lib/orchestrator/task-facts.js'
+import type { Op } from '../../../lib/store/command.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
 import type { View } from '../../../lib/store/view.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../bench-cluster.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Op } from '../../../lib/model/command.js'
 import { Attachments } from '../../../lib/peer/discovery/network-attachments.js'
+import type { Op } from '../../../lib/store/command.js'
 import { found, node, openHarness } from '../../store/harness.js'
 
 const id = 'network0000a'

@@ -1,5 +1,6 @@
 /** The kept events. They are written in the order of their ids. Pure. */
 import { type EventGroup, eventsKept, groupOf, type StoredEvent } from '../../../model/event.js'
+import type { RowOf } from '../../noun.js'
 
 export class EventTable {
   readonly #byKey = new Map<string, StoredEvent>()
@@ -27,15 +28,23 @@ export class EventTable {
   }
 
   /** Drops the oldest event of a full group. */
-  set(key: string, event: StoredEvent): void {
+  put(key: string, event: StoredEvent | undefined): void {
+    if (event === undefined) {
+      this.#delete(key)
+      return
+    }
     const group = groupOf(event)
     const keys = this.#groups[group].add(key)
     this.#byKey.set(key, event)
     this.#newest = event.id
-    if (keys.size > eventsKept[group]) this.delete(keys.values().next().value as string)
+    if (keys.size > eventsKept[group]) this.#delete(keys.values().next().value as string)
   }
 
-  delete(key: string): void {
+  rows(kind: 'event'): Iterable<RowOf<'event', string, StoredEvent>> {
+    return Array.from(this.#byKey, ([key, record]) => ({ kind, key, record }))
+  }
+
+  #delete(key: string): void {
     this.#byKey.delete(key)
     for (const keys of Object.values(this.#groups)) keys.delete(key)
   }

@@ -1,8 +1,10 @@
-/** Applies operations on the key-value table. Pure. */
+/** The operations on the key-value table. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
+import type { KeyValue } from '../../../model/kv.js'
+import { bytes, integer, natural, optional, type Reader, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
-import type { KeyValue } from '../../view.js'
+import { type FieldsOf, operation } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'
 
 /** Longest key, in bytes of UTF-8. */
@@ -14,9 +16,64 @@ export const allKeysBytesMax = 512 * 1024 * 1024
 /** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
 export const ephemeralKeysMax = 20_000
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+const absentOrVersion: Reader<number | 'absent'> = (value, path) => (value === 'absent' ? value : natural(value, path))
+const put = { key: string, value: bytes, ifVersion: optional(absentOrVersion) }
+const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string) }
 
-export function putKey(draft: Draft, { key, value, ifVersion }: OpOf<'kv.put'>): void {
+export const kvOps = {
+  /** Refuses the command unless the key has this version and this value. */
+  'kv.check': operation(
+    { level: 3, isAnonymous: true, fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) } },
+    ({ tables }, { key, version, value }) => {
+      refuseOver('key', Buffer.byteLength(key), keyBytesMax)
+      const found = tables.key(key)
+      if (version !== undefined) checkVersion(key, found?.version, version)
+      if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
+      throw conflict(
+        key,
+        found?.version,
+        0,
+        `expected a certain value, but it ${found === undefined ? 'is absent' : 'has another'}`,
+      )
+    },
+  ),
+  /** Follows the `kv.put` of the same key. The key ends after `ttlMs` or with the lease, whichever comes first. */
+  'kv.lifetime': operation({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
+  /** The sum is the command's result. `ttlMs` applies only if the key is created. */
+  'kv.increment': operation(
+    { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
+    (draft, { key, by, ttlMs }) => {
+      const found = draft.tables.key(key)
+      // A count added to an expired key would be deleted with it a moment later.
+      const was = found !== undefined && isExpired(found, draft) ? undefined : found
+      const sum = (was === undefined ? 0 : counterOf(was)) + by
+      if (!Number.isSafeInteger(sum)) {
+        const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
+      }
+      const value = new TextEncoder().encode(String(sum))
+      putKey(draft, { key, value })
+      if (was !== undefined) draft.write({ kind: 'kv', key, record: { ...was, value, version: draft.version } })
+      else if (ttlMs !== undefined) limitKey(draft, { key, ttlMs })
+      draft.result = sum
+    },
+  ),
+  /** Deletes at most `count` keys whose time has come, earliest first. */
+  'kv.expire': operation({ level: 3, isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
+    let left = count
+    for (const record of draft.tables.keyLifetimes.expiring()) {
+      if (left-- === 0 || !isExpired(record, draft)) return
+      draft.write({ kind: 'kv', key: record.key, record: undefined })
+    }
+  }),
+  'kv.put': operation({ level: 1, isAnonymous: true, fields: put }, putKey),
+  /** Deleting a missing key succeeds. */
+  'kv.delete': operation({ level: 1, isAnonymous: true, fields: { key: string } }, (draft, { key }) => {
+    if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
+  }),
+}
+
+function putKey(draft: Draft, { key, value, ifVersion }: FieldsOf<typeof put>): void {
   refuseOver('key', Buffer.byteLength(key), keyBytesMax)
   refuseOver('value', value.byteLength, valueBytesMax)
   if (key === '')
@@ -28,15 +85,7 @@ export function putKey(draft: Draft, { key, value, ifVersion }: OpOf<'kv.put'>):
   draft.write({ kind: 'kv', key, record: { key, value, version: draft.version } })
 }
 
-export function checkKey({ tables }: Draft, { key, version, value }: OpOf<'kv.check'>): void {
-  refuseOver('key', Buffer.byteLength(key), keyBytesMax)
-  const found = tables.key(key)
-  if (version !== undefined) checkVersion(key, found?.version, version)
-  if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
-  throw conflict(key, found?.version, 0, `expected a certain value, but it ${found === undefined ? 'is absent' : 'has another'}`)
-}
-
-export function limitKey(draft: Draft, { key, ttlMs, lease }: OpOf<'kv.lifetime'>): void {
+function limitKey(draft: Draft, { key, ttlMs, lease }: FieldsOf<typeof lifetime>): void {
   const was = draft.tables.key(key)
   if (was === undefined) return
   if (lease !== undefined) checkLease(draft, key, lease)
@@ -50,35 +99,6 @@ function checkLease(draft: Draft, key: string, lease: string): void {
   if (size <= limit) return
   const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'ephemeral keys', size, limit })
-}
-
-export function incrementKey(draft: Draft, { key, by, ttlMs }: OpOf<'kv.increment'>): void {
-  const found = draft.tables.key(key)
-  // A count added to an expired key would be deleted with it a moment later.
-  const was = found !== undefined && isExpired(found, draft) ? undefined : found
-  const sum = (was === undefined ? 0 : counterOf(was)) + by
-  if (!Number.isSafeInteger(sum)) {
-    const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
-  }
-  const value = new TextEncoder().encode(String(sum))
-  putKey(draft, { op: 'kv.put', key, value })
-  if (was !== undefined) draft.write({ kind: 'kv', key, record: { ...was, value, version: draft.version } })
-  else if (ttlMs !== undefined) limitKey(draft, { op: 'kv.lifetime', key, ttlMs })
-  draft.result = sum
-}
-
-export function expireKeys(draft: Draft, { count }: OpOf<'kv.expire'>): void {
-  let left = count
-  for (const record of draft.tables.keyLifetimes.expiring()) {
-    if (left-- === 0 || !isExpired(record, draft)) return
-    draft.write({ kind: 'kv', key: record.key, record: undefined })
-  }
-}
-
-/** Deleting a missing key succeeds. */
-export function deleteKey(draft: Draft, { key }: OpOf<'kv.delete'>): void {
-  if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
 }
 
 function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {

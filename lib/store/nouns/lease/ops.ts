@@ -1,15 +1,77 @@
-/** Applies operations on leases and claims. The command that frees a name also grants it to the next claim. Pure. */
+/** The operations on leases and claims. The command that frees a name also grants it to the next claim. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import { type Claim, type Lease, type LeaseOp, leaseId } from '../../../model/lease.js'
+import { type Claim, claimKinds, type Lease, leaseId } from '../../../model/lease.js'
 import { levelOf } from '../../../model/level.js'
+import { boolean, natural, number, object, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf, raisedFenceBase } from '../../fences.js'
-import { closeSchedules, recordGrant, recordRelease, reserveDuty } from './run-ops.js'
+import { type OpsOf, operation } from '../../operation.js'
+import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
 
 /** Limits for the whole cluster. The leader keeps a timer for each lease, and one answer lists all claims. */
 export const rowsMax = { lease: 20_000, claim: 20_000 }
 
-type OpOf<Name extends LeaseOp['op']> = Extract<LeaseOp, { op: Name }>
+const kind = oneOf(...claimKinds)
+const timetable = object({ expression: string, timezone: string, missed: oneOf('skip', 'run-once') })
+
+/** `wallMs` is the leader's wall clock. A command's own time can run ahead of it (see `store/leader-time`). */
+export const leaseOps = {
+  /** Also ends the leases of the node's earlier processes. The new lease's id is `leaseId(nonce, version)`. */
+  'lease.open': operation(
+    { level: 3, fields: { wallMs: number, nonce: string, node: string, epoch: natural, address: string, ttlMs: natural } },
+    (draft, { nonce, node, epoch, address, ttlMs, wallMs }) => {
+      // The directory's lock allows one process per node, so the earlier process is gone.
+      for (const old of draft.tables.leases.ofNode(node)) if (old.epoch < epoch) endLease(draft, { lease: old.id, wallMs })
+      refuseWhenFull(draft, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
+      const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
+      draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase } })
+    },
+  ),
+  'lease.end': operation({ level: 3, fields: { wallMs: number, lease: string } }, endLease),
+  /** With `ifFree`, a claim that would have to wait is refused. */
+  'claim.ask': operation(
+    {
+      level: 3,
+      fields: {
+        wallMs: number,
+        ticket: string,
+        lease: string,
+        name: string,
+        kind,
+        ifFree: boolean,
+        timetable: optional(timetable),
+      },
+    },
+    (draft, { ticket, lease, name, kind, timetable, ifFree, wallMs }) => {
+      const { leases } = draft.tables
+      const { node } = leaseOf(draft, lease)
+      if (leases.claim(ticket) !== undefined) return
+      const [holder] = leases.queue(name)
+      if (holder !== undefined && holder.kind !== kind) {
+        const words = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: holder.kind, name })
+      }
+      if (holder !== undefined && ifFree) {
+        const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held' })
+      }
+      refuseWhenFull(draft, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
+      const claim = { ticket, lease, name, kind, node, version: draft.version, sinceMs: wallMs, ...(timetable && { timetable }) }
+      if (kind !== 'lock') reserveDuty(draft, claim)
+      draft.write({ kind: 'claim', key: ticket, record: claim })
+      grantNext(draft, name, wallMs)
+    },
+  ),
+  /** Dropping a missing claim succeeds. */
+  'claim.drop': operation({ level: 3, fields: { wallMs: number, ticket: string } }, (draft, { ticket, wallMs }) => {
+    const claim = draft.tables.leases.claim(ticket)
+    if (claim === undefined) return
+    draft.write({ kind: 'claim', key: ticket, record: undefined })
+    recordRelease(draft, claim, claim.kind === 'schedule' ? 'lost' : 'stopped', wallMs)
+    grantNext(draft, claim.name, wallMs)
+  }),
+}
 
 /** @throws {SkeinError} ERR_SKEIN_SESSION_INVALID */
 export function leaseOf(draft: Draft, id: string): Lease {
@@ -22,15 +84,7 @@ export function leaseEnded(): SkeinError {
   return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
 }
 
-export function openLease(draft: Draft, { nonce, node, epoch, address, ttlMs, wallMs }: OpOf<'lease.open'>): void {
-  // The directory's lock allows one process per node, so the earlier process is gone.
-  for (const old of draft.tables.leases.ofNode(node)) if (old.epoch < epoch) endLease(draft, { lease: old.id, wallMs })
-  refuseWhenFull(draft, 'lease', `node ${node}`, 'use fewer different values of leaseMs')
-  const [id, { fenceBase = 0 }] = [leaseId(nonce, draft.version), draft.tables.counters]
-  draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase } })
-}
-
-export function endLease(draft: Draft, { lease, wallMs }: Omit<OpOf<'lease.end'>, 'op'>): void {
+function endLease(draft: Draft, { lease, wallMs }: { readonly lease: string; readonly wallMs: number }): void {
   const claims = [...draft.tables.leases.claimsOfLease(lease)]
   draft.write({ kind: 'lease', key: lease, record: undefined })
   for (const { key } of draft.tables.keyLifetimes.ofLease(lease)) draft.write({ kind: 'kv', key, record: undefined })
@@ -39,35 +93,6 @@ export function endLease(draft: Draft, { lease, wallMs }: Omit<OpOf<'lease.end'>
     recordRelease(draft, claim, 'lost', wallMs)
   }
   for (const { name } of claims) grantNext(draft, name, wallMs)
-}
-
-export function askClaim(draft: Draft, { ticket, lease, name, kind, timetable, ifFree, wallMs }: OpOf<'claim.ask'>): void {
-  const { leases } = draft.tables
-  const { node } = leaseOf(draft, lease)
-  if (leases.claim(ticket) !== undefined) return
-  const [holder] = leases.queue(name)
-  if (holder !== undefined && holder.kind !== kind) {
-    const words = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: holder.kind, name })
-  }
-  if (holder !== undefined && ifFree) {
-    const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held' })
-  }
-  refuseWhenFull(draft, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
-  const claim = { ticket, lease, name, kind, node, version: draft.version, sinceMs: wallMs, ...(timetable && { timetable }) }
-  if (kind !== 'lock') reserveDuty(draft, claim)
-  draft.write({ kind: 'claim', key: ticket, record: claim })
-  grantNext(draft, name, wallMs)
-}
-
-/** Dropping a missing claim succeeds. */
-export function dropClaim(draft: Draft, { ticket, wallMs }: OpOf<'claim.drop'>): void {
-  const claim = draft.tables.leases.claim(ticket)
-  if (claim === undefined) return
-  draft.write({ kind: 'claim', key: ticket, record: undefined })
-  recordRelease(draft, claim, claim.kind === 'schedule' ? 'lost' : 'stopped', wallMs)
-  grantNext(draft, claim.name, wallMs)
 }
 
 /** The lost managers may have granted fences and started runs that are missing from the surviving log. */
@@ -108,3 +133,8 @@ function refuseWhenFull(draft: Draft, kind: keyof typeof rowsMax, asker: string,
   const words = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${kind}s`, size: limit + 1, limit })
 }
+
+type Untimed<Op> = Op extends unknown ? Omit<Op, 'wallMs'> : never
+
+/** An operation on leases, claims or runs, before the leader has added its time. */
+export type LeaseChange = Untimed<OpsOf<typeof leaseOps & typeof runOps>>

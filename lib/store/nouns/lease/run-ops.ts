@@ -1,14 +1,66 @@
 /** Keeps the history of duties, and lets each time of a schedule start once. Pure. */
+
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
-import type { Claim, DutyRecord, LeaseOp, Run } from '../../../model/lease.js'
+import type { Claim, DutyRecord, Run } from '../../../model/lease.js'
 import { mayStart, withSpan } from '../../../model/schedule-history.js'
+import { natural, number, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
+import { operation } from '../../operation.js'
 
 /** One answer lists all duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
 export const runsKept = 20
+
+export const runOps = {
+  'run.start': operation(
+    { level: 3, fields: { wallMs: number, ticket: string, forMs: natural } },
+    (draft, { ticket, forMs, wallMs }) => {
+      const claim = draft.tables.leases.claim(ticket)
+      if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+      const duty = dutyOf(draft, claim)
+      if (!mayStart(duty, forMs)) return
+      const started = withSpan(duty.started, { fromMs: forMs, toMs: forMs })
+      write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
+    },
+  ),
+  'run.end': operation(
+    { level: 3, fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
+    (draft, { ticket, fence, error, wallMs }) => {
+      const claim = draft.tables.leases.claim(ticket)
+      if (claim === undefined || claim.kind === 'lock') return
+      const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
+      finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
+    },
+  ),
+  /** Extends the newest record if no run has started since. */
+  'run.skip': operation(
+    { level: 5, fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
+    (draft, { ticket, fromMs, toMs, why, wallMs }) => {
+      const claim = draft.tables.leases.claim(ticket)
+      if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+      const duty = dutyOf(draft, claim)
+      const [last, ...older] = duty.skips ?? []
+      const continues = last?.why === why && last.fence > (duty.runs[0]?.fence ?? 0) && last.fromMs <= fromMs
+      const skips = continues
+        ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
+        : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
+      write(draft, { ...duty, skips: skips.slice(0, runsKept) })
+    },
+  ),
+  /** The run returned after its claim had ended. */
+  'run.succeed': operation(
+    { level: 5, fields: { wallMs: number, name: string, ticket: string, fence: natural } },
+    (draft, { name, ticket, fence, wallMs }) => {
+      const duty = draft.tables.leases.duty(name)
+      if (duty?.kind !== 'schedule') return
+      const isMeant = (run: Run): boolean =>
+        run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
+      write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
+    },
+  ),
+}
 
 /** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
 export function reserveDuty(draft: Draft, { name, kind, sinceMs }: Claim): void {
@@ -32,42 +84,6 @@ export function recordGrant(draft: Draft, claim: Claim): void {
 
 export function recordRelease(draft: Draft, claim: Claim, outcome: 'lost' | 'stopped', endedMs: number): void {
   if (claim.kind !== 'lock' && claim.fence !== undefined) finish(draft, claim, () => true, { outcome, endedMs })
-}
-
-export function startRun(draft: Draft, { ticket, forMs, wallMs }: Extract<LeaseOp, { op: 'run.start' }>): void {
-  const claim = draft.tables.leases.claim(ticket)
-  if (claim?.kind !== 'schedule' || claim.fence === undefined) return
-  const duty = dutyOf(draft, claim)
-  if (!mayStart(duty, forMs)) return
-  const started = withSpan(duty.started, { fromMs: forMs, toMs: forMs })
-  write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
-}
-
-export function endRun(draft: Draft, { ticket, fence, error, wallMs }: Extract<LeaseOp, { op: 'run.end' }>): void {
-  const claim = draft.tables.leases.claim(ticket)
-  if (claim === undefined || claim.kind === 'lock') return
-  const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
-  finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
-}
-
-/** Extends the newest record if no run has started since. */
-export function skipTimes(draft: Draft, { ticket, fromMs, toMs, why, wallMs }: Extract<LeaseOp, { op: 'run.skip' }>): void {
-  const claim = draft.tables.leases.claim(ticket)
-  if (claim?.kind !== 'schedule' || claim.fence === undefined) return
-  const duty = dutyOf(draft, claim)
-  const [last, ...older] = duty.skips ?? []
-  const continues = last?.why === why && last.fence > (duty.runs[0]?.fence ?? 0) && last.fromMs <= fromMs
-  const skips = continues
-    ? [{ ...last, toMs: Math.max(last.toMs, toMs) }, ...older]
-    : [{ fromMs, toMs, why, node: claim.node, fence: fenceOf(draft), atMs: wallMs }, ...(duty.skips ?? [])]
-  write(draft, { ...duty, skips: skips.slice(0, runsKept) })
-}
-
-export function succeedLate(draft: Draft, { name, ticket, fence, wallMs }: Extract<LeaseOp, { op: 'run.succeed' }>): void {
-  const duty = draft.tables.leases.duty(name)
-  if (duty?.kind !== 'schedule') return
-  const isMeant = (run: Run): boolean => run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
-  write(draft, { ...duty, runs: duty.runs.map((run) => (isMeant(run) ? { ...run, outcome: 'ok', endedMs: wallMs } : run)) })
 }
 
 /** Counts every time up to now as started. */

@@ -1,5 +1,6 @@
 /** The tables of leases, claims and duties, with their indexes. Pure. */
 import type { Claim, ClaimKind, DutyRecord, Lease } from '../../../model/lease.js'
+import type { Table } from '../../noun.js'
 import { SortedTable } from '../../sorted-table.js'
 
 export type LeaseRow =
@@ -9,7 +10,7 @@ export type LeaseRow =
   /** Key: the name. */
   | { readonly kind: 'duty'; readonly key: string; readonly record: DutyRecord | undefined }
 
-export type LeaseView = Omit<LeaseTables, 'write'>
+export type LeaseView = Omit<LeaseTables, 'tables'>
 
 export class LeaseTables {
   readonly #leases = new Map<string, Lease>()
@@ -21,8 +22,14 @@ export class LeaseTables {
   readonly #duties = new SortedTable<DutyRecord>()
   readonly #observers = new Set<(row: LeaseRow) => void>()
 
+  readonly tables = {
+    lease: this.#table('lease', this.#leases, (id, lease) => this.#writeLease(id, lease)),
+    claim: this.#table('claim', this.#claims, (ticket, claim) => this.#writeClaim(ticket, claim)),
+    duty: this.#table('duty', this.#duties, (name, duty) => this.#duties.put(name, duty)),
+  }
+
   count(kind: LeaseRow['kind']): number {
-    return this.#tableOf(kind).size
+    return { lease: this.#leases, claim: this.#claims, duty: this.#duties }[kind].size
   }
   lease(id: string): Lease | undefined {
     return this.#leases.get(id)
@@ -64,26 +71,26 @@ export class LeaseTables {
     return () => this.#observers.delete(observer)
   }
 
-  read(kind: LeaseRow['kind'], key: string): LeaseRow {
-    return { kind, key, record: this.#tableOf(kind).get(key) } as LeaseRow
-  }
-
-  write(row: LeaseRow): void {
-    if (row.kind === 'lease') this.#writeLease(row.key, row.record)
-    else if (row.kind === 'claim') this.#writeClaim(row.key, row.record)
-    else if (row.record === undefined) this.#duties.delete(row.key)
-    else this.#duties.set(row.key, row.record)
-    for (const observer of this.#observers) observer(row)
-  }
-
   *rows(): Generator<LeaseRow> {
     for (const record of this.all()) yield { kind: 'lease', key: record.id, record }
     for (const record of this.claims()) yield { kind: 'claim', key: record.ticket, record }
     for (const record of this.duties()) yield { kind: 'duty', key: record.name, record }
   }
 
-  #tableOf(kind: LeaseRow['kind']) {
-    return { lease: this.#leases, claim: this.#claims, duty: this.#duties }[kind]
+  #table<Item>(
+    kind: LeaseRow['kind'],
+    items: { get(key: string): Item | undefined },
+    write: (key: string, record: Item | undefined) => void,
+  ): Table<unknown, string, Item, LeaseRow> {
+    return {
+      get: (key) => items.get(key),
+      put: (key, record) => {
+        write(key, record)
+        for (const observer of this.#observers) observer({ kind, key, record } as LeaseRow)
+      },
+      // The rows of all three kinds are listed together.
+      rows: () => (kind === 'lease' ? [...this.rows()] : []),
+    }
   }
 
   #writeLease(id: string, lease: Lease | undefined): void {

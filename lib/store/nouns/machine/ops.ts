@@ -1,51 +1,133 @@
-/** Applies operations on the tables of state machines. It only moves bytes, and never runs an app's code. Pure. */
+/** The operations on the tables of state machines. They only move bytes, and never run an app's code. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
 import {
   type Checkpoint,
   checkpointBytesMax,
   commandExtraBytes,
   type Machine,
-  type MachineOp,
   machinesMax,
   tailBytesMax,
 } from '../../../model/machine.js'
+import { bytes, natural, object, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
+import { type Need, type OpsOf, operation } from '../../operation.js'
 import { type Page, pageKey, pieceKey } from './tables.js'
-
-type OpOf<Name extends MachineOp['op']> = Extract<MachineOp, { op: Name }>
 
 /** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
 const pageCommandsMax = 32
 /** A page is one row of a snapshot. Only a page with a single command may be larger. */
 const pageBytesMax = 256 * 1024
 
-export function openMachine(draft: Draft, { name, version: own }: OpOf<'machine.open'>): void {
-  const { tables, version } = draft
-  if (tables.machines.get(name) !== undefined) return
-  const size = tables.machines.count('machine') + 1
-  if (size > machinesMax) {
-    const words = `machine ${name}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
-    throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
-  }
-  const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
-  write(draft, { name, id: version, lastIndex: version, checkpoint: undefined, pending: undefined, ...tail, ...versioned(own) })
-}
+const version = optional(natural)
 
-export function appendCommand(draft: Draft, { name, data, version }: OpOf<'machine.append'>): void {
-  const machine = machineOf(draft, name)
-  if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
-  if ((version ?? 0) > (machine.version ?? 0))
-    throw outOfStep(name, 'it has just returned to an older version; send a new request')
-  const refusal = refuseFullTail(machine, data)
-  if (refusal !== undefined) throw refusal
-  const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
-  const last = draft.tables.machines.page(name, machine.endPage - 1)
-  const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
-  const endPage = fits ? machine.endPage : machine.endPage + 1
-  draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
-  const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
-  write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
-  draft.result = machine.id
+export const machineOps = {
+  /** Creates the record unless it exists. */
+  'machine.open': operation(
+    { level: 4, fields: { name: string, version } },
+    (draft, { name, version: own }) => {
+      const { tables, version } = draft
+      if (tables.machines.get(name) !== undefined) return
+      const size = tables.machines.count('machine') + 1
+      if (size > machinesMax) {
+        const words = `machine ${name}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
+      }
+      const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
+      write(draft, {
+        name,
+        id: version,
+        lastIndex: version,
+        checkpoint: undefined,
+        pending: undefined,
+        ...tail,
+        ...versioned(own),
+      })
+    },
+    needOfVersion,
+  ),
+  /** Appends a command to the tail. The outcome's `result` is the machine's id. */
+  'machine.append': operation(
+    { level: 4, fields: { name: string, data: bytes, version } },
+    (draft, { name, data, version }) => {
+      const machine = machineOf(draft, name)
+      if (machine.lastIndex === draft.version) throw outOfStep(name, 'a log entry holds only one of its commands')
+      if ((version ?? 0) > (machine.version ?? 0))
+        throw outOfStep(name, 'it has just returned to an older version; send a new request')
+      const refusal = refuseFullTail(machine, data)
+      if (refusal !== undefined) throw refusal
+      const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
+      const last = draft.tables.machines.page(name, machine.endPage - 1)
+      const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
+      const endPage = fits ? machine.endPage : machine.endPage + 1
+      draft.write({ kind: 'page', key: pageKey(name, endPage - 1), record: fits ? [...last, command] : [command] })
+      const [tailCommands, tailBytes] = [machine.tailCommands + 1, machine.tailBytes + bytesOf([command])]
+      write(draft, { ...machine, lastIndex: draft.version, endPage, tailCommands, tailBytes })
+      draft.result = machine.id
+    },
+    needOfVersion,
+  ),
+  /** Adds a piece to the pending checkpoint. Piece 0 discards any other pending checkpoint. */
+  'machine.piece': operation(
+    { level: 4, fields: { name: string, checkpoint: string, index: natural, number: natural, data: bytes } },
+    (draft, { name, checkpoint: id, index, number, data }) => {
+      const machine = machineOf(draft, name)
+      const { checkpoint, pending, lastIndex } = machine
+      if (id === checkpoint?.id || index < (checkpoint?.index ?? machine.id) || index > lastIndex)
+        throw outOfStep(name, 'the checkpoint is outdated')
+      const before = number === 0 ? { id, index, pieces: 0, sizeBytes: 0 } : pending
+      if (before?.id !== id || before.pieces !== number)
+        throw outOfStep(name, 'the piece does not continue the pending checkpoint')
+      const sizeBytes = before.sizeBytes + data.length
+      if (sizeBytes > checkpointBytesMax) throw outOfStep(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
+      if (number === 0) dropPieces(draft, name, pending)
+      draft.write({ kind: 'piece', key: pieceKey(name, id, number), record: data })
+      write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
+    },
+  ),
+  /** Switches to the pending checkpoint, and drops the commands that it includes. */
+  'machine.switch': operation(
+    { level: 4, fields: { name: string, checkpoint: string, pieces: natural, version } },
+    (draft, { name, checkpoint: id, pieces, version }) => {
+      const machine = machineOf(draft, name)
+      const { pending } = machine
+      if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
+      // The copies that apply the tail could not restore it.
+      if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
+      dropPieces(draft, name, machine.checkpoint)
+      const checkpoint = { ...pending, ...versioned(version) }
+      write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
+    },
+    needOfVersion,
+  ),
+  /** Lets another version apply the next commands; 0 is code without one. Refused unless the tail is empty. */
+  'machine.version': operation(
+    { level: 5, fields: { name: string, version: natural } },
+    (draft, { name, version }) => {
+      const { version: was = 0, ...machine } = machineOf(draft, name)
+      if (version === was) return
+      if (machine.tailCommands > 0) throw outOfStep(name, 'its version changes only directly after a checkpoint')
+      if (version < (machine.checkpoint?.version ?? 0)) throw outOfStep(name, 'a newer version has written its state')
+      write(draft, { ...machine, ...versioned(version) })
+    },
+    needOfVersion,
+  ),
+  /** Skips a digest that a later one has overtaken, or that belongs to a removed machine of this name. */
+  'machine.digest': operation(
+    { level: 5, fields: { name: string, digest: object({ from: natural, to: natural, value: natural, by: string }) } },
+    (draft, { name, digest }) => {
+      const machine = machineOf(draft, name)
+      if (digest.from >= machine.id && digest.to <= machine.lastIndex && digest.to >= (machine.digest?.to ?? 0))
+        write(draft, { ...machine, digest })
+    },
+  ),
+  'machine.remove': operation({ level: 4, fields: { name: string } }, (draft, { name }) => {
+    const machine = machineOf(draft, name)
+    dropPieces(draft, name, machine.checkpoint)
+    dropPieces(draft, name, machine.pending)
+    dropCommands(draft, machine, machine.lastIndex)
+    draft.write({ kind: 'machine', key: name, record: undefined })
+  }),
 }
 
 /** @param why The error of the app's last snapshot, which only the leader knows. Without one, a checkpoint is on its way. */
@@ -59,56 +141,8 @@ export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, w
   return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
 }
 
-export function addPiece(draft: Draft, { name, checkpoint: id, index, number, data }: OpOf<'machine.piece'>): void {
-  const machine = machineOf(draft, name)
-  const { checkpoint, pending, lastIndex } = machine
-  if (id === checkpoint?.id || index < (checkpoint?.index ?? machine.id) || index > lastIndex)
-    throw outOfStep(name, 'the checkpoint is outdated')
-  const before = number === 0 ? { id, index, pieces: 0, sizeBytes: 0 } : pending
-  if (before?.id !== id || before.pieces !== number) throw outOfStep(name, 'the piece does not continue the pending checkpoint')
-  const sizeBytes = before.sizeBytes + data.length
-  if (sizeBytes > checkpointBytesMax) throw outOfStep(name, `the checkpoint exceeds ${checkpointBytesMax} bytes`)
-  if (number === 0) dropPieces(draft, name, pending)
-  draft.write({ kind: 'piece', key: pieceKey(name, id, number), record: data })
-  write(draft, { ...machine, pending: { ...before, pieces: number + 1, sizeBytes } })
-}
-
-export function switchCheckpoint(draft: Draft, { name, checkpoint: id, pieces, version }: OpOf<'machine.switch'>): void {
-  const machine = machineOf(draft, name)
-  const { pending } = machine
-  if (pending?.id !== id || pending.pieces !== pieces) throw outOfStep(name, 'the checkpoint is incomplete')
-  // The copies that apply the tail could not restore it.
-  if (machine.version !== undefined && (version ?? 0) > machine.version) throw outOfStep(name, 'the checkpoint is too new')
-  dropPieces(draft, name, machine.checkpoint)
-  const checkpoint = { ...pending, ...versioned(version) }
-  write(draft, { ...dropCommands(draft, machine, pending.index), checkpoint, pending: undefined })
-}
-
-export function setVersion(draft: Draft, { name, version }: OpOf<'machine.version'>): void {
-  const { version: was = 0, ...machine } = machineOf(draft, name)
-  if (version === was) return
-  if (machine.tailCommands > 0) throw outOfStep(name, 'its version changes only directly after a checkpoint')
-  if (version < (machine.checkpoint?.version ?? 0)) throw outOfStep(name, 'a newer version has written its state')
-  write(draft, { ...machine, ...versioned(version) })
-}
-
-/** Skips a digest that a later one has overtaken, or that belongs to a removed machine of this name. */
-export function recordDigest(draft: Draft, { name, digest }: OpOf<'machine.digest'>): void {
-  const machine = machineOf(draft, name)
-  if (digest.from >= machine.id && digest.to <= machine.lastIndex && digest.to >= (machine.digest?.to ?? 0))
-    write(draft, { ...machine, digest })
-}
-
 function versioned(version: number | undefined): { readonly version?: number } {
   return version === undefined || version === 0 ? {} : { version }
-}
-
-export function removeMachine(draft: Draft, { name }: OpOf<'machine.remove'>): void {
-  const machine = machineOf(draft, name)
-  dropPieces(draft, name, machine.checkpoint)
-  dropPieces(draft, name, machine.pending)
-  dropCommands(draft, machine, machine.lastIndex)
-  draft.write({ kind: 'machine', key: name, record: undefined })
 }
 
 function machineOf({ tables }: Draft, name: string): Machine {
@@ -149,3 +183,9 @@ function bytesOf(page: Page): number {
 function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${name}: ${words}`, { what: 'machine' })
 }
+
+function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): Need | undefined {
+  return version === undefined ? undefined : { what: `codec.version of machine ${name}`, level: 5 }
+}
+
+export type MachineOp = OpsOf<typeof machineOps>

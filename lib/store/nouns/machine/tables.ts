@@ -1,5 +1,6 @@
 /** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
 import type { Checkpoint, Machine, MachineCommand } from '../../../model/machine.js'
+import type { Table } from '../../noun.js'
 import { SortedTable } from '../../sorted-table.js'
 
 /** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
@@ -13,7 +14,7 @@ export type MachineRow =
   /** Key: `pageKey`. */
   | { readonly kind: 'page'; readonly key: string; readonly record: Page | undefined }
 
-export type MachineView = Omit<MachineTables, 'write' | 'takeChanged'>
+export type MachineView = Omit<MachineTables, 'tables'>
 
 export function pieceKey(name: string, checkpoint: string, number: number): string {
   return `${name}/${checkpoint}/${number}`
@@ -27,7 +28,17 @@ export class MachineTables {
   readonly #machines = new SortedTable<Machine>()
   readonly #pieces = new Map<string, Uint8Array>()
   readonly #pages = new Map<string, Page>()
-  #isChanged = false
+
+  /** A snapshot lists pieces and pages behind their machine. */
+  readonly tables = {
+    machine: {
+      get: (name: string) => this.#machines.get(name),
+      put: (name: string, machine: Machine | undefined) => this.#machines.put(name, machine),
+      rows: () => [...this.rows()],
+    },
+    piece: unlisted(this.#pieces),
+    page: unlisted(this.#pages),
+  }
 
   count(kind: MachineRow['kind']): number {
     return this.#tableOf(kind).size
@@ -57,37 +68,30 @@ export class MachineTables {
       for (const command of this.page(name, number)) if (command.index > index) yield command
   }
 
-  /** True if a row was written since the last call. */
-  takeChanged(): boolean {
-    const isChanged = this.#isChanged
-    this.#isChanged = false
-    return isChanged
-  }
-
-  read(kind: MachineRow['kind'], key: string): MachineRow {
-    return { kind, key, record: this.#tableOf(kind).get(key) } as MachineRow
-  }
-
-  write(row: MachineRow): void {
-    this.#isChanged = true
-    if (row.record === undefined) this.#tableOf(row.kind).delete(row.key)
-    else if (row.kind === 'machine') this.#machines.set(row.key, row.record)
-    else if (row.kind === 'piece') this.#pieces.set(row.key, row.record)
-    else this.#pages.set(row.key, row.record)
-  }
-
   /** Each record, followed by the rows that it refers to. */
   *rows(): Generator<MachineRow> {
     for (const record of this.all()) {
       const { name, checkpoint, pending, firstPage, endPage } = record
       yield { kind: 'machine', key: name, record }
       for (const { id, pieces } of [checkpoint, pending].filter((each) => each !== undefined))
-        for (let number = 0; number < pieces; number++) yield this.read('piece', pieceKey(name, id, number))
-      for (let number = firstPage; number < endPage; number++) yield this.read('page', pageKey(name, number))
+        for (let number = 0; number < pieces; number++) yield this.#row('piece', pieceKey(name, id, number))
+      for (let number = firstPage; number < endPage; number++) yield this.#row('page', pageKey(name, number))
     }
+  }
+
+  #row(kind: MachineRow['kind'], key: string): MachineRow {
+    return { kind, key, record: this.#tableOf(kind).get(key) } as MachineRow
   }
 
   #tableOf(kind: MachineRow['kind']) {
     return kind === 'machine' ? this.#machines : kind === 'piece' ? this.#pieces : this.#pages
+  }
+}
+
+function unlisted<Item>(items: Map<string, Item>): Table<unknown, string, Item, never> {
+  return {
+    get: (key) => items.get(key),
+    put: (key, item) => (item === undefined ? items.delete(key) : items.set(key, item)),
+    rows: () => [],
   }
 }

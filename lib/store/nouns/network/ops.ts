@@ -1,44 +1,62 @@
-/** Applies operations on networks. Pure. */
+/** The operations on networks. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
-import { checkNetworkName, defaultNetwork, type Network, networksOfClusterMax } from '../../../model/network.js'
-import type { Draft } from '../../draft.js'
+import {
+  checkNetworkName,
+  defaultNetwork,
+  type EngineNetwork,
+  type Network,
+  networksOfClusterMax,
+} from '../../../model/network.js'
+import { anything, optional, type Reader, record, string } from '../../../wire/decode.js'
 import { mergeLabels } from '../../labels.js'
+import { type Need, operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
-
-export function createNetwork(draft: Draft, { id, name, labels, engine }: OpOf<'network.create'>): void {
-  const { tables } = draft
-  if (tables.network(id) !== undefined)
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
-  if (tables.networkByName(checkNetworkName(name)) !== undefined) {
-    const words = `network ${name} exists already; use it, or choose another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
-  }
-  const size = [...tables.networks()].length
-  if (size >= networksOfClusterMax) {
-    const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
-    throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'networks', size: size + 1, limit: networksOfClusterMax })
-  }
-  const record: Network = {
-    id,
-    name,
-    labels: mergeLabels({}, labels),
-    ...(engine && { engine }),
-    createdAtMs: draft.atMs,
-    updatedAtMs: draft.atMs,
-    version: draft.version,
-  }
-  draft.write({ kind: 'network', key: id, record })
+export const networkOps = {
+  'network.create': operation(
+    {
+      level: 1,
+      fields: { id: string, name: string, labels: record(string), engine: optional(record(anything) as Reader<EngineNetwork>) },
+    },
+    (draft, { id, name, labels, engine }) => {
+      const { tables } = draft
+      if (tables.network(id) !== undefined)
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
+      if (tables.networkByName(checkNetworkName(name)) !== undefined) {
+        const words = `network ${name} exists already; use it, or choose another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
+      }
+      const size = [...tables.networks()].length
+      if (size >= networksOfClusterMax) {
+        const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'networks', size: size + 1, limit: networksOfClusterMax })
+      }
+      const record: Network = {
+        id,
+        name,
+        labels: mergeLabels({}, labels),
+        ...(engine && { engine }),
+        createdAtMs: draft.atMs,
+        updatedAtMs: draft.atMs,
+        version: draft.version,
+      }
+      draft.write({ kind: 'network', key: id, record })
+    },
+    needOfEngine,
+  ),
+  /** Refused while a service's spec uses the network. */
+  'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    const network = draft.tables.network(id) ?? missing('network', id)
+    if (id === defaultNetwork.id) {
+      const words = 'network default cannot be removed: services that name no network belong to it'
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default' })
+    }
+    refuseUsed(draft.tables, 'network', network)
+    draft.write({ kind: 'network', key: id, record: undefined })
+  }),
 }
 
-export function removeNetwork(draft: Draft, { id }: OpOf<'network.remove'>): void {
-  const network = draft.tables.network(id) ?? missing('network', id)
-  if (id === defaultNetwork.id) {
-    const words = 'network default cannot be removed: services that name no network belong to it'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default' })
-  }
-  refuseUsed(draft.tables, 'network', network)
-  draft.write({ kind: 'network', key: id, record: undefined })
+function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): Need | undefined {
+  return engine && { what: 'network.create', level: 3 }
 }

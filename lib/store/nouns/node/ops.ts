@@ -1,57 +1,189 @@
-/** Applies operations on nodes. Pure. */
+/** The operations on nodes. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import { checkNodeName } from '../../../model/check-node.js'
+import type { NodeCertificate } from '../../../model/access.js'
+import { checkNodeDescription, checkNodeName } from '../../../model/check-node.js'
 import { isRefused } from '../../../model/cluster.js'
-import type { Op } from '../../../model/command.js'
-import { type Availability, heldName, isEphemeralWorker, type Node, nodesBytesMax, nodesMax } from '../../../model/node.js'
+import {
+  type Availability,
+  heldName,
+  isEphemeralWorker,
+  type Node,
+  nodeStates,
+  nodesBytesMax,
+  nodesMax,
+} from '../../../model/node.js'
 import { isTerminal } from '../../../model/task.js'
+import { anything, array, boolean, natural, oneOf, optional, type Reader, record, refine, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
-import { mergeLabels } from '../../labels.js'
+import { labelChange, mergeLabels } from '../../labels.js'
+import { type Operation, operation } from '../../operation.js'
 import { idBeginningMin } from '../../queries.js'
 import type { Tables } from '../../tables.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+const availability = oneOf('active', 'pause', 'drain')
+const description = refine(anything, checkNodeDescription)
 
-export function createNode(draft: Draft, op: OpOf<'node.create'>): void {
-  const { id, name, role, availability, labels, address, raftId, isEphemeral, isOwnAvailability } = op
-  const { cluster } = draft.tables
-  const isGone =
-    cluster !== undefined && (isRefused(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
-  if (isGone) {
-    throw new SkeinError('ERR_SKEIN_REMOVED', `node ${id} was removed and may not come back; start it with an empty directory`, {
-      node: id,
-    })
-  }
-  refuseAmbiguous(draft, id, name)
-  if (draft.tables.node(id) !== undefined) {
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `node ${id} exists already`, { kind: 'node', name: id })
-  }
-  const record: Node = {
-    id,
-    name: inheritName(draft, checkNodeName(name)),
-    role,
-    availability,
-    labels: mergeLabels({}, labels),
-    address,
-    raftId,
-    certificate: undefined,
-    state: 'unknown',
-    message: 'has not reported yet',
-    description: undefined,
-    createdAtMs: draft.atMs,
-    stateAtMs: draft.atMs,
-    version: draft.version,
-    becoming: undefined,
-    isEphemeral,
-    isOwnAvailability,
-  }
-  makeRoom(draft)
-  const size = draft.tables.nodeCount()
-  if (size >= nodesMax) {
-    const words = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
-    throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'nodes', size: size + 1, limit: nodesMax })
-  }
-  writeWithinBound(draft, record)
+/** A missing property is decoded as an explicit `undefined`. */
+const raftId: Reader<number | undefined> = (value, path) =>
+  value === undefined || value === null ? undefined : natural(value, path)
+
+export const nodeOps = {
+  'node.create': operation(
+    {
+      level: 1,
+      readsWallClock: true,
+      fields: {
+        id: string,
+        name: string,
+        role: oneOf('manager', 'worker'),
+        availability,
+        labels: record(string),
+        address: string,
+        raftId,
+        isEphemeral: optional(boolean),
+        /** The node itself asked to join paused or drained. */
+        isOwnAvailability: optional(boolean),
+      },
+    },
+    (draft, op) => {
+      const { id, name, role, availability, labels, address, raftId, isEphemeral, isOwnAvailability } = op
+      const { cluster } = draft.tables
+      const isGone =
+        cluster !== undefined && (isRefused(cluster, id) || (raftId !== undefined && cluster.removedRaftIds.includes(raftId)))
+      if (isGone) {
+        throw new SkeinError(
+          'ERR_SKEIN_REMOVED',
+          `node ${id} was removed and may not come back; start it with an empty directory`,
+          {
+            node: id,
+          },
+        )
+      }
+      refuseAmbiguous(draft, id, name)
+      if (draft.tables.node(id) !== undefined) {
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `node ${id} exists already`, { kind: 'node', name: id })
+      }
+      const record: Node = {
+        id,
+        name: inheritName(draft, checkNodeName(name)),
+        role,
+        availability,
+        labels: mergeLabels({}, labels),
+        address,
+        raftId,
+        certificate: undefined,
+        state: 'unknown',
+        message: 'has not reported yet',
+        description: undefined,
+        createdAtMs: draft.atMs,
+        stateAtMs: draft.atMs,
+        version: draft.version,
+        becoming: undefined,
+        isEphemeral,
+        isOwnAvailability,
+      }
+      makeRoom(draft)
+      const size = draft.tables.nodeCount()
+      if (size >= nodesMax) {
+        const words = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'nodes', size: size + 1, limit: nodesMax })
+      }
+      writeWithinBound(draft, record)
+    },
+  ),
+  /** Changes made by an operator or by the node itself. Absent fields keep their values. */
+  'node.update': operation(
+    {
+      level: 1,
+      fields: {
+        id: string,
+        availability: optional(availability),
+        labels: optional(record(labelChange)),
+        name: optional(string),
+        address: optional(string),
+        raftId: optional(natural),
+        ifVersion: optional(natural),
+      },
+    },
+    (draft, op) => {
+      const was = nodeOf(draft, op.id)
+      if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
+        const words = `node ${was.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+          expected: op.ifVersion,
+          current: { id: was.id, version: was.version },
+        })
+      }
+      if (op.name !== undefined && op.name !== was.name) refuseAmbiguous(draft, was.id, op.name)
+      const desired = {
+        name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
+        ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
+        labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
+      }
+      // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
+      const version =
+        op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
+      const { drain, ...rest } = {
+        ...was,
+        ...desired,
+        address: op.address ?? was.address,
+        raftId: op.raftId ?? was.raftId,
+        version,
+      }
+      writeWithinBound(draft, { ...rest, ...(drain !== undefined && rest.availability === 'drain' && { drain }) })
+    },
+  ),
+  /**
+   * The leader issued a certificate to this node.
+   * Keeps the node's version, so that a renewal never conflicts with an operator's update.
+   */
+  'node.certify': operation(
+    { level: 1, fields: { id: string, key: string, root: string, notAfterMs: natural, before: optional(string) } },
+    (draft, { id, key, root, notAfterMs, before }) => {
+      const was = nodeOf(draft, id)
+      draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
+    },
+  ) as Operation<{ readonly id: string } & NodeCertificate>,
+  /** The node authenticated with this key. If this is its latest key, the previous key becomes invalid. */
+  'node.seen': operation({ level: 1, fields: { id: string, key: string } }, (draft, { id, key }) => {
+    const was = draft.tables.node(id)
+    if (was?.certificate?.key !== key) return // the node has renewed again or was removed
+    draft.write({ kind: 'node', key: id, record: { ...was, certificate: { ...was.certificate, before: undefined } } })
+  }),
+  /** Observed by the leader. Skips a node that was removed after the report was made. */
+  'node.status': operation(
+    {
+      level: 1,
+      fields: {
+        id: string,
+        state: oneOf(...nodeStates),
+        message: string,
+        description: optional(description),
+        address: optional(string),
+      },
+    },
+    (draft, { id, state, message, description, address }) => {
+      const was = draft.tables.node(id)
+      if (was === undefined) return
+      const record: Node = { ...was, state, message, stateAtMs: state === was.state ? was.stateAtMs : draft.atMs }
+      const wasBytes = draft.tables.nodesBytes
+      const about = { address: address ?? was.address, description: description ?? was.description }
+      draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
+      // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
+      if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
+        draft.write({ kind: 'node', key: id, record: { ...record, message: noRoom } })
+    },
+  ),
+  /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
+  'node.remove': operation({ level: 1, fields: { id: string } }, removeNode),
+  /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */
+  'nodes.forget': operation({ level: 1, readsWallClock: true, fields: { nodes: array(string) } }, (draft, { nodes }) => {
+    const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
+    const gone = known.filter((node) => node !== undefined).filter(isGone)
+    for (const node of gone) dropNode(draft, node, `node ${node.name} is gone`)
+    keepOut(draft, gone)
+  }),
 }
 
 /** Ephemeral workers normally stay listed for a day after going down. Near the limits, those down longest are deleted early. */
@@ -130,27 +262,6 @@ function freeName(draft: Draft, name: string): string {
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
 }
 
-export function updateNode(draft: Draft, op: OpOf<'node.update'>): void {
-  const was = nodeOf(draft, op.id)
-  if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
-    const words = `node ${was.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
-    throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
-      expected: op.ifVersion,
-      current: { id: was.id, version: was.version },
-    })
-  }
-  if (op.name !== undefined && op.name !== was.name) refuseAmbiguous(draft, was.id, op.name)
-  const desired = {
-    name: op.name === undefined || op.name === was.name ? was.name : freeName(draft, checkNodeName(op.name)),
-    ...(op.availability !== undefined && availabilityBy(draft.by, was, op.availability)),
-    labels: op.labels === undefined ? was.labels : mergeLabels(was.labels, op.labels),
-  }
-  // Only fields that operators set raise the version, so that a changed address never causes a version conflict.
-  const version = op.name === undefined && op.availability === undefined && op.labels === undefined ? was.version : draft.version
-  const { drain, ...rest } = { ...was, ...desired, address: op.address ?? was.address, raftId: op.raftId ?? was.raftId, version }
-  writeWithinBound(draft, { ...rest, ...(drain !== undefined && rest.availability === 'drain' && { drain }) })
-}
-
 /** Ordered from least to most restrictive. */
 const availabilities: readonly Availability[] = ['active', 'pause', 'drain']
 
@@ -168,34 +279,9 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
-/** Keeps the node's version, so that a renewal never conflicts with an operator's update. */
-export function certifyNode(draft: Draft, { id, key, root, notAfterMs, before }: OpOf<'node.certify'>): void {
-  const was = nodeOf(draft, id)
-  draft.write({ kind: 'node', key: id, record: { ...was, certificate: { key, root, notAfterMs, before } } })
-}
-
-export function settleKey(draft: Draft, { id, key }: OpOf<'node.seen'>): void {
-  const was = draft.tables.node(id)
-  if (was?.certificate?.key !== key) return // the node has renewed again or was removed
-  draft.write({ kind: 'node', key: id, record: { ...was, certificate: { ...was.certificate, before: undefined } } })
-}
-
-/** Skips a node that was removed after the report was made. */
-export function observeNode(draft: Draft, { id, state, message, description, address }: OpOf<'node.status'>): void {
-  const was = draft.tables.node(id)
-  if (was === undefined) return
-  const record: Node = { ...was, state, message, stateAtMs: state === was.state ? was.stateAtMs : draft.atMs }
-  const wasBytes = draft.tables.nodesBytes
-  const about = { address: address ?? was.address, description: description ?? was.description }
-  draft.write({ kind: 'node', key: id, record: { ...record, ...about } })
-  // A worker may send a description that exceeds the size limit. Drop it, but keep the state and the command's other reports.
-  if (was.role === 'worker' && isOvergrown(draft.tables, wasBytes))
-    draft.write({ kind: 'node', key: id, record: { ...record, message: noRoom } })
-}
-
 const noRoom = 'no room for what it says of itself: remove nodes, or labels of nodes'
 
-export function removeNode(draft: Draft, { id }: OpOf<'node.remove'>): void {
+function removeNode(draft: Draft, { id }: { readonly id: string }): void {
   const node = nodeOf(draft, id)
   const { cluster } = draft.tables
   if (cluster === undefined)
@@ -209,13 +295,6 @@ export function removeNode(draft: Draft, { id }: OpOf<'node.remove'>): void {
     demotedNodes: cluster.demotedNodes.filter((each) => each !== id),
   }
   draft.write({ kind: 'cluster', key: '', record })
-}
-
-export function forgetNodes(draft: Draft, { nodes }: OpOf<'nodes.forget'>): void {
-  const known = Array.from(new Set(nodes), (id) => draft.tables.node(id))
-  const gone = known.filter((node) => node !== undefined).filter(isGone)
-  for (const node of gone) dropNode(draft, node, `node ${node.name} is gone`)
-  keepOut(draft, gone)
 }
 
 const formerNodesMax = 50_000
@@ -247,12 +326,11 @@ function dropNode(draft: Draft, { id }: Node, message: string): void {
 }
 
 /** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */
-export function keepOneManager(draft: Draft, { keep }: OpOf<'cluster.recover'>): void {
+export function keepOneManager(draft: Draft, keep: string): void {
   const kept = nodeOf(draft, keep)
   if (kept.role !== 'manager')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `node ${kept.name} is no manager and cannot lead alone`, { what: 'recover' })
-  for (const { id, role } of [...draft.tables.nodes()])
-    if (role === 'manager' && id !== keep) removeNode(draft, { op: 'node.remove', id })
+  for (const { id, role } of [...draft.tables.nodes()]) if (role === 'manager' && id !== keep) removeNode(draft, { id })
   // Cancel a pending demotion, because this node is now the only manager.
   if (kept.becoming !== undefined) draft.write({ kind: 'node', key: keep, record: { ...kept, becoming: undefined } })
 }

@@ -1,42 +1,52 @@
 /** Applies role changes. Each change also updates the cluster record, which members watch, so they learn of it at once. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
 import type { Cluster } from '../../../model/cluster.js'
-import type { Op } from '../../../model/command.js'
 import type { Node } from '../../../model/node.js'
+import { natural, oneOf, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
 import { nodeOf } from './ops.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
-
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION when demoting the last manager */
-export function desireRole(draft: Draft, { id, role }: OpOf<'node.desire'>): void {
-  const was = nodeOf(draft, id)
-  const becoming = role === was.role ? undefined : role
-  if (becoming === was.becoming) return
-  if (becoming === 'worker' && ![...draft.tables.nodes()].some((other) => other.id !== id && staysManager(other))) {
-    const words = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager' })
-  }
-  draft.write({ kind: 'node', key: id, record: { ...was, becoming, version: draft.version } })
-  changeCluster(draft, {})
-}
-
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION if the change was withdrawn or is already complete */
-export function becomeRole(draft: Draft, { id, role, raftId }: OpOf<'node.become'>): void {
-  const was = nodeOf(draft, id)
-  const { removedRaftIds, demotedNodes } = clusterOf(draft)
-  const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
-  if (was.becoming !== role || was.role === role || isStranger) {
-    const words = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role' })
-  }
-  if (role === 'manager') {
-    draft.write({ kind: 'node', key: id, record: { ...was, role, raftId, becoming: undefined } })
-    changeCluster(draft, { demotedNodes: demotedNodes.filter((each) => each !== id) })
-  } else {
-    draft.write({ kind: 'node', key: id, record: { ...was, role, raftId: undefined, becoming: undefined } })
-    changeCluster(draft, { removedRaftIds: [...removedRaftIds, raftId], demotedNodes: [...demotedNodes, id] })
-  }
+export const roleOps = {
+  /**
+   * Sets the node's desired role. The request may be repeated, or withdrawn before it takes effect.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION when demoting the last manager
+   */
+  'node.desire': operation({ level: 1, fields: { id: string, role: oneOf('manager', 'worker') } }, (draft, { id, role }) => {
+    const was = nodeOf(draft, id)
+    const becoming = role === was.role ? undefined : role
+    if (becoming === was.becoming) return
+    if (becoming === 'worker' && ![...draft.tables.nodes()].some((other) => other.id !== id && staysManager(other))) {
+      const words = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager' })
+    }
+    draft.write({ kind: 'node', key: id, record: { ...was, becoming, version: draft.version } })
+    changeCluster(draft, {})
+  }),
+  /**
+   * Completes a role change: the node joins raft under this id, or has left it. Refused if the desired role has changed.
+   * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION if the change was withdrawn or is already complete
+   */
+  'node.become': operation(
+    { level: 1, fields: { id: string, role: oneOf('manager', 'worker'), raftId: natural } },
+    (draft, { id, role, raftId }) => {
+      const was = nodeOf(draft, id)
+      const { removedRaftIds, demotedNodes } = clusterOf(draft)
+      const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
+      if (was.becoming !== role || was.role === role || isStranger) {
+        const words = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role' })
+      }
+      if (role === 'manager') {
+        draft.write({ kind: 'node', key: id, record: { ...was, role, raftId, becoming: undefined } })
+        changeCluster(draft, { demotedNodes: demotedNodes.filter((each) => each !== id) })
+      } else {
+        draft.write({ kind: 'node', key: id, record: { ...was, role, raftId: undefined, becoming: undefined } })
+        changeCluster(draft, { removedRaftIds: [...removedRaftIds, raftId], demotedNodes: [...demotedNodes, id] })
+      }
+    },
+  ),
 }
 
 function staysManager({ role, becoming }: Node): boolean {

@@ -1,42 +1,50 @@
-/** Applies operations on secrets and configs. Secret values stay sealed. Pure. */
+/** The operations on secrets and configs. Secret values stay sealed. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../model/payload.js'
 import { checkSealed } from '../../../model/secret.js'
+import { bytes, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
-import { mergeLabels } from '../../labels.js'
+import { labelChange, mergeLabels } from '../../labels.js'
+import { operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
-
-export function createSecret(draft: Draft, op: OpOf<'secret.create'>): void {
-  const { id, name, labels, ...dates } = newHead(draft, 'secret', op)
-  draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...dates } })
-}
-
-export function createConfig(draft: Draft, op: OpOf<'config.create'>): void {
-  const { id, name, labels, ...dates } = newHead(draft, 'config', op)
-  draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...dates } })
-}
-
-export function updateSecret(draft: Draft, { id, labels }: OpOf<'secret.update'>): void {
-  const was = draft.tables.secret(id) ?? missing('secret', id)
-  draft.write({ kind: 'secret', key: id, record: relabelled(draft, was, labels) })
-}
-
-export function updateConfig(draft: Draft, { id, labels }: OpOf<'config.update'>): void {
-  const was = draft.tables.config(id) ?? missing('config', id)
-  draft.write({ kind: 'config', key: id, record: relabelled(draft, was, labels) })
-}
-
-export function removeSecret(draft: Draft, { id }: OpOf<'secret.remove'>): void {
-  refuseUsed(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
-  draft.write({ kind: 'secret', key: id, record: undefined })
-}
-
-export function removeConfig(draft: Draft, { id }: OpOf<'config.remove'>): void {
-  refuseUsed(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
-  draft.write({ kind: 'config', key: id, record: undefined })
+export const payloadOps = {
+  /** The leader sealed the value for this id, so the log never holds the plaintext. */
+  'secret.create': operation(
+    { level: 1, fields: { id: string, name: string, labels: record(string), sealed: bytes } },
+    (draft, op) => {
+      const { id, name, labels, ...dates } = newHead(draft, 'secret', op)
+      draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...dates } })
+    },
+  ),
+  /** Only labels may change. A null value removes a label. */
+  'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+    const was = draft.tables.secret(id) ?? missing('secret', id)
+    draft.write({ kind: 'secret', key: id, record: relabelled(draft, was, labels) })
+  }),
+  /** Refused while a service's spec uses the secret. */
+  'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    refuseUsed(draft.tables, 'secret', draft.tables.secret(id) ?? missing('secret', id))
+    draft.write({ kind: 'secret', key: id, record: undefined })
+  }),
+  'config.create': operation(
+    { level: 1, fields: { id: string, name: string, labels: record(string), data: bytes } },
+    (draft, op) => {
+      const { id, name, labels, ...dates } = newHead(draft, 'config', op)
+      draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...dates } })
+    },
+  ),
+  /** Only labels may change. A null value removes a label. */
+  'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
+    const was = draft.tables.config(id) ?? missing('config', id)
+    draft.write({ kind: 'config', key: id, record: relabelled(draft, was, labels) })
+  }),
+  /** Refused while a service's spec uses the config. */
+  'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    refuseUsed(draft.tables, 'config', draft.tables.config(id) ?? missing('config', id))
+    draft.write({ kind: 'config', key: id, record: undefined })
+  }),
 }
 
 function newHead(

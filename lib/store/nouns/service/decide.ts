@@ -2,12 +2,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { refuseCycle } from '../../../model/check-order.js'
-import type { Op } from '../../../model/command.js'
 import { levelOf } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import { packSpec } from '../../row-codec.js'
+import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
+import { packSpec } from './forms.js'
 import { changedSince, idsIn, makesSameTasks, renamed } from './ops.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>

@@ -1,8 +1,8 @@
 /** HTTP routes in the tables. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
 import { acmeSecretName, type ResolvedRoute, secretsOfRoutes } from '../../../model/http-route.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
-import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
 
 type Services = Pick<View, 'services' | 'spec'>
@@ -36,10 +36,4 @@ export function pemOf(
   const values = names.map((name) => view.secretByName(name)).map((secret) => secret && open(secret.id))
   if (values.length === 0 || values.includes(undefined)) return undefined
   return values.map((value) => new TextDecoder().decode(value)).join('\n')
-}
-
-/** Secrets cannot be watched. This change of the service makes the leader send its routes again, with the new certificate. */
-export function markCertified(draft: Draft, { id }: { readonly id: string }): void {
-  const was = draft.tables.service(id)
-  if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, certifiedVersion: draft.version } })
 }

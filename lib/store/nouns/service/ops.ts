@@ -1,26 +1,142 @@
-/** Applies operations on services. Pure. */
+/** The operations on services. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
 import { remembered } from '../../../model/ensure.js'
 import { secretsOfRoutes } from '../../../model/http-route.js'
 import type { PayloadKind } from '../../../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { RollbackCause } from '../../../model/rollout.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
+import { newestFieldOf } from '../../../model/spec-level.js'
 import { rank } from '../../../model/task.js'
+import { anything, array, boolean, natural, object, oneOf, optional, type Reader, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
-import { unpackSpec } from '../../row-codec.js'
-import { specKey } from '../../rows.js'
+import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { unpackSpec } from './forms.js'
+import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
 import { withRollout } from './rollout-ops.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+// Apply validates the spec, with better error messages than the decoder could give.
+const spec = anything as Reader<ServiceSpec>
 
-export function createService(draft: Draft, { id, spec: given }: OpOf<'service.create'>): void {
-  const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
-  addService(draft, id, spec, resolved)
+/** The leader has validated this spec. Check only that the fields which apply reads are present. */
+const decidedSpec: Reader<ServiceSpec> = (value, path) => {
+  const { name, task } = record(anything)(value, path)
+  string(name, `${path}.name`)
+  record(anything)(task, `${path}.task`)
+  return value as ServiceSpec
+}
+
+const rollback = optional(object({ to: natural, failure: optional(string), failedTask: optional(string) }))
+
+export const serviceOps = {
+  'service.create': operation(
+    { level: 1, fields: { id: string, spec } },
+    (draft, { id, spec: given }) => {
+      const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+      addService(draft, id, spec, resolved)
+    },
+    ({ spec }) => needOfSpec(spec),
+  ),
+  /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
+  'service.update': operation(
+    { level: 1, fields: { id: string, spec, ifVersion: optional(natural), rollback } },
+    (draft, { id, spec: given, ifVersion, rollback }) => {
+      const was = serviceOf(draft, id)
+      if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
+      const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+      if (spec.name !== was.spec.name) throw renamed(was, spec.name)
+      if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
+      const old = draft.tables.spec(id, was.specVersion)
+      const isSame = rollback === undefined && old !== undefined && makesSameTasks(old, resolved)
+      replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
+    },
+    ({ spec }) => needOfSpec(spec),
+  ),
+  /**
+   * Starts a new spec version with an unchanged spec. This resets restart attempts, which are counted per spec version.
+   * - `failed`: slots that are exhausted or in a restart delay start again at once. Running tasks stay. Deploy, update and scale
+   *   request this by adding `newTry(view, id)` (lib/orchestrator) after `service.update` in the same command.
+   * - `all`: a rolling update replaces every task, including completed tasks. `services.restart` requests this.
+   */
+  'service.restart': operation({ level: 2, fields: { id: string, tasks: oneOf('failed', 'all') } }, (draft, { id, tasks }) => {
+    const was = serviceOf(draft, id)
+    const specVersion = was.specVersion + 1
+    const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
+    const record: Service = {
+      ...was,
+      ...inheritedImageVolumes(was, specVersion),
+      specVersion,
+      restartedVersion,
+      updatedAtMs: draft.atMs,
+      version: draft.version,
+    }
+    const resolved = draft.tables.spec(id, was.specVersion)
+    draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
+    draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
+    forgetSpecsOf(draft, was)
+  }),
+  /**
+   * Replaces `service.create` (no `was`) and `service.update` in the log from level 2 on. The leader has validated the spec.
+   * Apply checks only what depends on the tables, so managers of different releases agree even if their validation differs.
+   */
+  'service.write': operation(
+    {
+      level: 2,
+      fields: {
+        id: string,
+        spec: decidedSpec,
+        /** `packSpec` of the spec with every default filled in. */
+        resolved: anything,
+        /** Version of the record that this replaces. */
+        was: optional(natural),
+        /** Starts a new spec version, because the task template, placement or restart policy changed. */
+        isNewSpec: boolean,
+        rollback,
+      },
+    },
+    (draft, op) => {
+      const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
+      const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
+      refuseMissing(draft, resolved)
+      if (version === undefined) {
+        addService(draft, id, spec, resolved)
+        return
+      }
+      const was = serviceOf(draft, id)
+      if (version !== was.version) throw changedSince(was, version)
+      replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback)
+    },
+    ({ spec }) => needOfSpec(spec),
+  ),
+  /**
+   * One of the service's routes has a new ACME certificate.
+   * Secrets cannot be watched. This change of the service makes the leader send its routes again, with the new certificate.
+   */
+  'service.certified': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, certifiedVersion: draft.version } })
+  }),
+  /** Deletes the record at once and sets the desired state of the service's tasks to `remove`. */
+  'service.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
+    retireService(draft, { id })
+    for (const task of [...draft.tables.tasksOfService(id)]) {
+      if (rank(task.desired) >= rank('remove')) continue
+      draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
+    }
+  }),
+  /** Deletes the record of a service with very many tasks. The leader then removes the tasks in several commands. */
+  'service.retire': operation({ level: 3, fields: { id: string } }, retireService),
+  /** Adds to what `services.ensure` remembers of a service. The service keeps its version, because its spec does not change. */
+  'service.ensured': operation(
+    { level: 3, fields: { name: string, ensured: object({ digests: array(string), replicas: natural }) } },
+    (draft, { name, ensured }) => {
+      const was = serviceOf(draft, draft.tables.serviceByName(name)?.id ?? name)
+      draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
+    },
+  ),
 }
 
 function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
@@ -49,20 +165,6 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
 }
 
-/** The leader has validated the spec (see `decide`). This function checks only what depends on the tables. */
-export function writeService(draft: Draft, op: OpOf<'service.write'>): void {
-  const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
-  const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
-  refuseMissing(draft, resolved)
-  if (version === undefined) {
-    addService(draft, id, spec, resolved)
-    return
-  }
-  const was = serviceOf(draft, id)
-  if (version !== was.version) throw changedSince(was, version)
-  replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback)
-}
-
 /** A secret, config or network may have been removed since the leader resolved the spec. */
 function refuseMissing({ tables }: Draft, { routes, task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
   const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
@@ -74,18 +176,6 @@ function refuseMissing({ tables }: Draft, { routes, task: { secrets, configs, ne
   for (const name of secretsOfRoutes(routes)) if (tables.secretByName(name) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
   for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
-}
-
-/** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
-export function updateService(draft: Draft, { id, spec: given, ifVersion, rollback }: OpOf<'service.update'>): void {
-  const was = serviceOf(draft, id)
-  if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-  const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
-  if (spec.name !== was.spec.name) throw renamed(was, spec.name)
-  if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
-  const old = draft.tables.spec(id, was.specVersion)
-  const isSame = rollback === undefined && old !== undefined && makesSameTasks(old, resolved)
-  replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
 }
 
 function replaceSpec(
@@ -117,40 +207,7 @@ function inheritedImageVolumes(was: Service, specVersion: number): Pick<Service,
   return was.imageVolumesVersion === was.specVersion ? { imageVolumesVersion: specVersion } : {}
 }
 
-/** The same spec under a new version: attempts count per version, and tasks below `restartedVersion` are replaced. */
-export function restartService(draft: Draft, { id, tasks }: OpOf<'service.restart'>): void {
-  const was = serviceOf(draft, id)
-  const specVersion = was.specVersion + 1
-  const restartedVersion = tasks === 'all' ? specVersion : was.restartedVersion
-  const record: Service = {
-    ...was,
-    ...inheritedImageVolumes(was, specVersion),
-    specVersion,
-    restartedVersion,
-    updatedAtMs: draft.atMs,
-    version: draft.version,
-  }
-  const resolved = draft.tables.spec(id, was.specVersion)
-  draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
-  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
-  forgetSpecsOf(draft, was)
-}
-
-/** The service keeps its version, because its spec does not change. */
-export function noteEnsured(draft: Draft, { name, ensured }: OpOf<'service.ensured'>): void {
-  const was = serviceOf(draft, draft.tables.serviceByName(name)?.id ?? name)
-  draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
-}
-
-export function removeService(draft: Draft, { id }: OpOf<'service.remove'>): void {
-  retireService(draft, { id })
-  for (const task of [...draft.tables.tasksOfService(id)]) {
-    if (rank(task.desired) >= rank('remove')) continue
-    draft.write({ kind: 'task', key: task.handle, record: { ...task, desired: 'remove', version: draft.version } })
-  }
-}
-
-export function retireService(draft: Draft, { id }: { readonly id: string }): void {
+function retireService(draft: Draft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
   draft.write({ kind: 'service', key: id, record: undefined })
   forgetSpecsOf(draft, was)
@@ -175,7 +232,11 @@ export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: n
 export function forgetSlotsIfUnused(draft: Draft, service: string): void {
   const { tables } = draft
   if (tables.service(service) !== undefined || tables.taskCountOfService(service) > 0) return
-  draft.forgetSlots(service)
+  const slots = tables.forgetSlots(service)
+  draft.onUndo(() => {
+    for (const { slot, lastGeneration } of slots)
+      tables.write({ kind: 'slot', key: slotKey(service, slot), record: lastGeneration })
+  })
 }
 
 function serviceOf(draft: Draft, id: string): Service {
@@ -214,4 +275,9 @@ export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_
 
 export function makesSameTasks(a: ResolvedServiceSpec, b: ResolvedServiceSpec): boolean {
   return isDeepStrictEqual([a.task, a.placement, a.restart], [b.task, b.placement, b.restart])
+}
+
+function needOfSpec(spec: ServiceSpec): Need {
+  const { path, level } = newestFieldOf(spec)
+  return { what: `${path} of ${spec.name}`, level }
 }

@@ -1,7 +1,6 @@
-/** Applies operations on rollouts and drains, and keeps the earlier versions of a service. Pure. */
+/** The operations on rollouts, and the earlier versions that a service keeps. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
 import { ensuredAfterRollback } from '../../../model/ensure.js'
 import { levelOf } from '../../../model/level.js'
 import {
@@ -11,15 +10,75 @@ import {
   lastGood,
   type RollbackCause,
   type Rollout,
-  stoppedNamesMax,
+  rolloutPhases,
 } from '../../../model/rollout.js'
 import { hasRollouts } from '../../../model/rollout-policy.js'
 import type { Service } from '../../../model/service.js'
+import { array, natural, number, object, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
-import { specKey } from '../../rows.js'
+import { operation } from '../../operation.js'
+import { specKey } from './keys.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+const rolloutStep = object({
+  specVersion: natural,
+  phase: oneOf(...rolloutPhases),
+  done: natural,
+  total: natural,
+  failed: array(natural),
+  deadlineAtMs: optional(number),
+  stuckSinceMs: optional(number),
+  reason: string,
+  failedTask: optional(string),
+})
+
+export const rolloutOps = {
+  /** Records that this version has run for `monitorMs`. */
+  'service.proved': operation({ level: 5, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    if (was?.specVersion === specVersion)
+      draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
+  }),
+  /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
+  'rollout.step': operation({ level: 3, fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
+    const service = draft.tables.service(id)
+    if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
+    const was = withoutDeadline(service.rollout)
+    const known = new Set(was.failed)
+    writeRollout(draft, service, {
+      ...was,
+      ...step,
+      phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
+      failed: [...new Set([...known, ...step.failed])],
+      failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
+    })
+  }),
+  /** Pausing a paused rollout and resuming a running rollout change nothing. */
+  'rollout.steer': operation(
+    { level: 3, fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } },
+    (draft, { id, action }) => {
+      const service = draft.tables.service(id)
+      if (service === undefined) return
+      const { rollout } = service
+      if (action === 'dismiss') {
+        if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
+        return
+      }
+      if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
+        const words = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
+      }
+      const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
+      if (action === 'pause' && isUnderWay(rollout))
+        writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
+      if (action === 'resume' && !isUnderWay(rollout)) {
+        const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
+        // The failures that caused the pause would cause it again at once.
+        writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
+      }
+    },
+  ),
+}
 
 /** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
 export function withRollout(draft: Draft, was: Service, next: Service, cause?: RollbackCause): Service {
@@ -57,49 +116,6 @@ function newestVersions(versions: readonly KeptVersion[]): readonly KeptVersion[
   return versions.filter((version, index) => version === good || index >= versions.length - keptVersionsMax)
 }
 
-export function markProved(draft: Draft, { id, specVersion }: OpOf<'service.proved'>): void {
-  const was = draft.tables.service(id)
-  if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
-}
-
-/** Skips a step of a rollout that was paused or superseded after the step was planned. */
-export function stepRollout(draft: Draft, { id, step }: OpOf<'rollout.step'>): void {
-  const service = draft.tables.service(id)
-  if (service?.rollout?.specVersion !== step.specVersion || !isUnderWay(service.rollout)) return
-  const was = withoutDeadline(service.rollout)
-  const known = new Set(was.failed)
-  writeRollout(draft, service, {
-    ...was,
-    ...step,
-    phaseAtMs: step.phase === was.phase ? was.phaseAtMs : draft.atMs,
-    failed: [...new Set([...known, ...step.failed])],
-    failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
-  })
-}
-
-/** Pausing a paused rollout and resuming a running rollout change nothing. */
-export function steerRollout(draft: Draft, { id, action }: OpOf<'rollout.steer'>): void {
-  const service = draft.tables.service(id)
-  if (service === undefined) return
-  const { rollout } = service
-  if (action === 'dismiss') {
-    if (rollout?.phase === 'rolled-back') writeRollout(draft, service, { ...rollout, isDismissed: true })
-    return
-  }
-  if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
-    const words = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
-  }
-  const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
-  if (action === 'pause' && isUnderWay(rollout))
-    writeRollout(draft, service, { ...rest, phase: 'paused', reason: 'paused on request', isPausedByRequest: true })
-  if (action === 'resume' && !isUnderWay(rollout)) {
-    const phase = rollout.rollback === undefined ? 'updating' : 'rolling-back'
-    // The failures that caused the pause would cause it again at once.
-    writeRollout(draft, service, { ...rest, phase, reason: '', ...(!isPausedByRequest && { failed: [], failedAgain: [] }) })
-  }
-}
-
 function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rest }: Rollout): Rollout {
   return rest
 }
@@ -107,19 +123,4 @@ function withoutDeadline({ deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...res
 /** Keeps the service's version, so that the progress of a rollout never conflicts with an operator's update. */
 function writeRollout(draft: Draft, service: Service, rollout: Rollout): void {
   draft.write({ kind: 'service', key: service.id, record: { ...service, rollout } })
-}
-
-export function beginDrain(draft: Draft, { id, timeoutMs, isHolding }: OpOf<'node.drain'>): void {
-  const node = draft.tables.node(id)
-  if (node?.availability !== 'drain') return
-  const drain = { untilMs: draft.atMs + timeoutMs, isHolding, isExpired: false, stopped: node.drain?.stopped ?? [] }
-  draft.write({ kind: 'node', key: id, record: { ...node, drain } })
-}
-
-/** Skips a drain that was ended or given more time after the operation was planned. */
-export function recordDrained(draft: Draft, { id, untilMs, stopped: more, isExpired }: OpOf<'node.drained'>): void {
-  const node = draft.tables.node(id)
-  if (node?.drain?.untilMs !== untilMs) return
-  const stopped = [...new Set([...node.drain.stopped, ...more])].slice(0, stoppedNamesMax)
-  draft.write({ kind: 'node', key: id, record: { ...node, drain: { ...node.drain, isExpired, stopped } } })
 }

@@ -15,6 +15,8 @@ interface Places {
   readonly slots: (Slot | undefined)[]
   used: number
   tasks: number
+  /** The number of tasks by spec version. */
+  readonly bySpec: Map<number, number>
   /** Per node, the number of tasks whose observed and desired states are both `running`. */
   readonly running: Map<string, number>
   readonly census: CensusTaker
@@ -60,6 +62,7 @@ export class TaskIndex {
       const after = tasks.findIndex((other) => other.generation > task.generation)
       tasks.splice(after === -1 ? tasks.length : after, 0, task)
       places.tasks++
+      add(places.bySpec, task.specVersion, 1)
     } else {
       tasks[tasks.indexOf(was)] = task
     }
@@ -82,6 +85,7 @@ export class TaskIndex {
     tasks.splice(tasks.indexOf(task), 1)
     places.census.after(task.slot, tasks, task, undefined)
     places.tasks--
+    add(places.bySpec, task.specVersion, -1)
     countRunning(places, task, -1)
     this.#leaveNode(task)
     this.#dropIfEmpty(task.service, places, task.slot)
@@ -119,19 +123,21 @@ export class TaskIndex {
     }
   }
 
-  /** Flat copies of all tasks, and of each service's generations by slot - 1, with 0 for none. Quick enough for one turn. */
-  capture(): { readonly tasks: readonly Task[]; readonly generations: ReadonlyMap<string, readonly number[]> } {
+  /** A flat copy of all tasks. Quick enough for one turn. */
+  copyTasks(): readonly Task[] {
     const tasks: Task[] = []
-    const generations = new Map<string, number[]>()
-    for (const service of this.#byService.keys()) {
-      const { slots } = this.#places(service)
-      for (const slot of slots) if (slot !== undefined) tasks.push(...slot.tasks)
-      generations.set(
-        service,
-        slots.map((slot) => slot?.lastGeneration ?? 0),
-      )
-    }
-    return { tasks, generations }
+    for (const { slots } of this.#byService.values()) for (const slot of slots) if (slot !== undefined) tasks.push(...slot.tasks)
+    return tasks
+  }
+
+  /** A flat copy of each service's generations by slot - 1, with 0 for none. */
+  copyGenerations(): ReadonlyMap<string, readonly number[]> {
+    const lastOf = (service: string) => this.#places(service).slots.map((slot) => slot?.lastGeneration ?? 0)
+    return new Map(Array.from(this.#byService.keys(), (service) => [service, lastOf(service)]))
+  }
+
+  countOfSpec(service: string, specVersion: number): number {
+    return this.#byService.get(service)?.bySpec.get(specVersion) ?? 0
   }
 
   countOfService(service: string): number {
@@ -178,7 +184,14 @@ export class TaskIndex {
   #places(service: string): Places {
     const known = this.#byService.get(service)
     if (known !== undefined) return known
-    const places: Places = { slots: [], used: 0, tasks: 0, running: new Map(), census: new CensusTaker(this.#shares) }
+    const places: Places = {
+      slots: [],
+      used: 0,
+      tasks: 0,
+      bySpec: new Map(),
+      running: new Map(),
+      census: new CensusTaker(this.#shares),
+    }
     this.#byService.set(service, places)
     return places
   }
@@ -225,9 +238,13 @@ const none: ReadonlyMap<string, number> = new Map()
 
 function countRunning({ running }: Places, task: Task | undefined, by: 1 | -1): void {
   if (task?.node === undefined || task.observed !== 'running' || task.desired !== 'running') return
-  const count = (running.get(task.node) ?? 0) + by
-  if (count === 0) running.delete(task.node)
-  else running.set(task.node, count)
+  add(running, task.node, by)
+}
+
+function add<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
+  const count = (counts.get(key) ?? 0) + by
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
 }
 
 function* tasksOf({ slots }: Places, fromSlot = 1): Generator<Task> {

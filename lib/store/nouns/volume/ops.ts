@@ -1,13 +1,57 @@
 /** Binds volumes and paths to nodes. The command that assigns a task writes the binding, so two nodes never get one volume. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import type { Op } from '../../../model/command.js'
 import type { Node } from '../../../model/node.js'
+import type { Service } from '../../../model/service.js'
 import { isTerminal, neverStartedMessage, type Task, wasDisplaced } from '../../../model/task.js'
 import { isPath, type VolumeBinding } from '../../../model/volume.js'
+import { boolean, natural, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
 import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './queries.js'
 
-type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
+export const volumeOps = {
+  /** Records a volume that an engine already has, unless the name is known. Without `node` the volume is network storage. */
+  'volume.adopt': operation({ level: 3, fields: { name: string, node: optional(string) } }, (draft, { name, node }) => {
+    if (draft.tables.volume(name) !== undefined) return
+    const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
+    const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
+    if (nodeName !== undefined) write(draft, { name, node, nodeName, hasData: true, awaits })
+  }),
+  'volume.forget': operation({ level: 3, fields: { name: string } }, (draft, { name }) => {
+    draft.write({ kind: 'volume', key: name, record: undefined })
+  }),
+  /** Replaces the binding of a volume or a path. */
+  'volume.bind': operation(
+    {
+      level: 5,
+      fields: {
+        name: string,
+        node: string,
+        hasData: boolean,
+        mark: optional(string),
+        awaits: optional(oneOf('writers', 'creation')),
+      },
+    },
+    (draft, op) => {
+      const nodeName = draft.tables.node(op.node)?.name
+      if (nodeName === undefined)
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${op.node}: was removed; choose another`, {
+          kind: 'node',
+          ref: op.node,
+        })
+      write(draft, { ...op, nodeName })
+    },
+  ),
+  /** Records that a task of this version has a volume for its image's own VOLUME. */
+  'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, noteImageVolumes),
+  /** Records what identifies the data. Skipped unless the name is bound to this node. */
+  'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
+    const was = draft.tables.volume(name)
+    if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
+    write(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
+  }),
+}
 
 /** Binds the task's volumes to the node. Returns false, and binds nothing, if one of them is on another node. */
 export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: Node): boolean {
@@ -70,7 +114,7 @@ export function bindPathsInUse(draft: Draft): void {
   }
 }
 
-export function noteImageVolumes(draft: Draft, { id, specVersion }: Omit<OpOf<'service.imageVolumes'>, 'op'>): void {
+function noteImageVolumes(draft: Draft, { id, specVersion }: Pick<Service, 'id' | 'specVersion'>): void {
   const was = draft.tables.service(id)
   if (was === undefined || specVersion <= (was.imageVolumesVersion ?? 0)) return
   draft.write({ kind: 'service', key: id, record: { ...was, imageVolumesVersion: specVersion } })
@@ -84,30 +128,6 @@ export function assumeImageVolumes(draft: Draft): void {
     // With ports, the assumption would turn a start-first update into a stop-first update.
     if (spec.mode.replicas === 1 && (spec.task.ports ?? []).length === 0) noteImageVolumes(draft, { id, specVersion })
   }
-}
-
-export function adoptVolume(draft: Draft, { name, node }: OpOf<'volume.adopt'>): void {
-  if (draft.tables.volume(name) !== undefined) return
-  const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
-  const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
-  if (nodeName !== undefined) write(draft, { name, node, nodeName, hasData: true, awaits })
-}
-
-export function bindVolume(draft: Draft, op: OpOf<'volume.bind'>): void {
-  const nodeName = draft.tables.node(op.node)?.name
-  if (nodeName === undefined)
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `node ${op.node}: was removed; choose another`, { kind: 'node', ref: op.node })
-  write(draft, { ...op, nodeName })
-}
-
-export function markVolume(draft: Draft, { name, node, mark }: OpOf<'volume.mark'>): void {
-  const was = draft.tables.volume(name)
-  if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
-  write(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
-}
-
-export function forgetVolume(draft: Draft, { name }: OpOf<'volume.forget'>): void {
-  draft.write({ kind: 'volume', key: name, record: undefined })
 }
 
 type Given = Omit<VolumeBinding, 'mark' | 'awaits'> & { readonly [Key in 'mark' | 'awaits']?: VolumeBinding[Key] | undefined }

@@ -1,0 +1,9 @@
+/** What the ways of placing tasks hand back to the scheduler. */
+import type { Op } from '../store/command.js'
+import type { PlacementReport } from './explain.js'
+
+/** One step of a placement. The caller may yield to the event loop between steps. */
+export interface PlacementStep {
+  readonly ops: readonly Op[]
+  readonly report: PlacementReport | undefined
+}

@@ -1,0 +1,49 @@
+/** The records of networks. The default network is always in the table, and never stored. */
+
+import { defaultNetwork, type Network } from '../../../model/network.js'
+import { string } from '../../../wire/decode.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { count, labels, openFields, text } from '../../forms.js'
+import { NamedTable } from '../../named-table.js'
+import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
+
+const networkForm = openFields<Network>({
+  id: text,
+  name: text,
+  labels,
+  createdAtMs: count,
+  updatedAtMs: count,
+  version: count,
+})
+
+export const networks = noun({
+  kinds: {
+    network: kindOfRow({
+      code: 11,
+      key: string,
+      form: networkForm,
+      backup: { save: unchanged, restore: withRaisedVersion },
+      isWatched: true,
+      events: eventsOfNamed('network'),
+    }),
+  },
+  open() {
+    const table = new NamedTable<Network>(({ name }) => name)
+    table.put(defaultNetwork.id, defaultNetwork)
+    return {
+      tables: {
+        network: {
+          get: (id) => table.get(id),
+          put: (id, record) => table.put(id, record),
+          rows: (kind) => [...table.rows(kind)].filter(({ record }) => record !== defaultNetwork),
+        },
+      },
+      view: {
+        network: (id: string) => table.get(id),
+        networkByName: (name: string) => table.byName(name),
+        /** Includes the default network. */
+        networks: () => table.values(),
+      },
+    }
+  },
+})
