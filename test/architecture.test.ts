@@ -21,7 +21,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   raft: ['base', 'wire', 'raft/core', 'raft/wal', 'raft/runner', 'raft/autopilot'],
   drivers: ['base', 'model'],
   images: ['base', 'model', 'drivers'],
-  'overlay/transport': ['base', 'wire', 'security'],
+  'overlay/transport': ['base', 'wire', 'security', 'contract'],
   'overlay/swim': ['base', 'wire', 'overlay/transport'],
   'overlay/gossip': ['base', 'wire'],
   'overlay/datagram': ['base', 'model', 'overlay/transport'],

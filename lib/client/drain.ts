@@ -1,8 +1,9 @@
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { deadlineMsMax } from '../contract/call.js'
 import { headOf } from '../contract/call-options.js'
-import { type ControlCaller, readParams } from '../contract/control.js'
+import type { ControlCaller } from '../contract/control.js'
 import type { DrainCall, Node } from '../contract/nodes.js'
+import { readParams } from '../contract/read-params.js'
 import { defaultDrainTimeoutMs } from '../model/rollout.js'
 
 /** Begins the drain of a node, without waiting for it. */

@@ -1,21 +1,18 @@
 /** The parts of `Cluster` for images, registries and volumes. */
+
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import type { Call } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
-import { type ControlCaller, type ControlVerbs, readParams, type Verb } from '../contract/control.js'
+import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../contract/images.js'
 import { passwordCharsMax } from '../contract/images.js'
+import { readParams } from '../contract/read-params.js'
 import { dockerHub } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
 
-type Caller = <V extends Verb>(
-  verb: V,
-  params: ControlVerbs[V][0],
-  o?: Call,
-  own?: readonly string[],
-) => Promise<ControlVerbs[V][1]>
+type Caller = <V extends Verb>(verb: V, params: Params<V>, o?: Call, own?: readonly string[]) => Promise<Result<V>>
 
 export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
   const call: Caller = async (verb, params, o, own) => await caller.call(verb, readParams(verb, params), headOf(verb, o, own))
@@ -86,7 +83,7 @@ async function buildImage(call: Caller, spec: BuildSpec, o: BuildOptions = {}): 
   const asked = (await call('status', {}, step)).node
   const { nodeName, ...build } = await call(
     'builds.start',
-    { node: asked, registries, settings: { ...settings, dockerfile } },
+    { node: asked, registries, settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'] },
     step,
   )
   try {

@@ -1,4 +1,5 @@
 /** Runs one-off jobs: creates a job, follows its output, and removes it. */
+
 import { customAlphabet } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
@@ -7,11 +8,12 @@ import { retryClassOf } from '../base/retry.js'
 import { headOf } from '../contract/call-options.js'
 import type { ControlCaller } from '../contract/control.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../contract/jobs.js'
+import { LogPosition } from '../contract/log-position.js'
+import type { LogRequest } from '../contract/logs.js'
 import type { Service } from '../contract/service-state.js'
 import { oneOffLabel } from '../model/one-off.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid, plainData } from '../model/validate.js'
-import { LogPosition } from './connection/log-position.js'
 import type { PlainCalls } from './workflow.js'
 
 interface JobsWorld {
@@ -98,7 +100,7 @@ async function* outputOf(
   service: Service,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<JobEvent, JobExit> {
-  const position = new LogPosition({ service: service.id, follow: true, untilJobEnds: true })
+  const position = new LogPosition<LogRequest>({ service: service.id, follow: true, untilJobEnds: true })
   for (; !signal?.aborted; await pause(clock, retryMs, signal)) {
     let isComplete = false
     try {

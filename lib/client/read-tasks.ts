@@ -1,11 +1,12 @@
 /** Reads task lists of any length page by page, or in one answer if the manager does not support paging. */
+
 import { isSkeinError } from '../base/errors.js'
 import type { CallHead } from '../contract/call.js'
-import type { ControlCaller, ControlVerbs } from '../contract/control.js'
+import type { ControlCaller, Params, Result } from '../contract/control.js'
 import type { List } from '../contract/objects.js'
 import type { Task } from '../contract/tasks.js'
 
-type Filter = Omit<ControlVerbs['tasks.list'][0], 'after'>
+type Filter = Omit<Params<'tasks.list'>, 'after'>
 
 export interface TaskReading extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
@@ -63,7 +64,7 @@ async function pageAfter(
   filter: Filter,
   after: string,
   head: CallHead,
-): Promise<ControlVerbs['tasks.list'][1] | undefined> {
+): Promise<Result<'tasks.list'> | undefined> {
   try {
     return await caller.call('tasks.list', { ...filter, after }, head)
   } catch (error) {

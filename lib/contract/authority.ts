@@ -1,7 +1,11 @@
 /** Join tokens and root certificates. */
+
+import * as v from 'valibot'
 import type { NodeRole } from '../model/node.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { RouteCertificate } from './routes.js'
+import { nodeRole, nothing } from './schemas.js'
 
 /** The cluster's root certificates. */
 export interface CertificateAuthority {
@@ -35,4 +39,40 @@ export interface Authority {
    * @throws ERR_SKEIN_PRECONDITION while a rotation is under way
    */
   rotate(o?: Call): Promise<CertificateAuthority>
+}
+
+/** @internal */
+export const authorityVerbs = {
+  invite: verb({
+    params: v.strictObject({ role: nodeRole }),
+    result: returns<string>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+    token: 'shown',
+  }),
+  /** Returns the new join string. Existing members are not affected. */
+  'tokens.rotate': verb({
+    params: v.strictObject({ role: nodeRole }),
+    result: returns<string>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+    token: 'replaced',
+  }),
+  'ca.show': verb({
+    params: nothing,
+    result: returns<CertificateAuthority>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  'ca.rotate': verb({
+    params: nothing,
+    result: returns<CertificateAuthority>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
 }

@@ -1,7 +1,28 @@
 /** Backups of the cluster's state. */
 
+import * as v from 'valibot'
+import { passphraseSaltBytes, sealKeyBytes } from '../security/index.js'
+import { returns, verb } from './define.js'
+import { bytes } from './schemas.js'
+
 export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
   readonly signal?: AbortSignal
+}
+
+const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${length} bytes`))
+
+/** @internal */
+export const backupVerbs = {
+  /** The chunks of the backup file, encrypted with this key. */
+  backup: verb({
+    params: v.strictObject({ salt: bytesOf(passphraseSaltBytes), key: bytesOf(sealKeyBytes) }),
+    result: returns<Uint8Array>(),
+    effect: 'stream',
+    servedBy: 'manager',
+    access: 'operators',
+    level: 2,
+    hidden: 'key',
+  }),
 }

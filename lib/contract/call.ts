@@ -1,4 +1,5 @@
 /** The options and limits of every call. */
+import type { Principal } from './principal.js'
 
 /** Longest time one call may be given, in milliseconds. */
 export const deadlineMsMax = 3_600_000
@@ -18,13 +19,11 @@ export interface Call {
 /**
  * Options of a call that changes what runs. It returns as soon as the change is recorded, or with `wait: true` once the change is
  * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
- * that
- * are down are not waited for.
+ * that are down are not waited for.
  *
- * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end.
- * Any other wait ends after a minute without progress, or
- * after an hour. A newly running replica counts as progress, and so does a process that is still stopping. A failed wait does
- * not undo the change.
+ * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end. Any other wait
+ * ends after a minute without progress, or after an hour. A newly running replica counts as progress, and so does a process that
+ * is still stopping. A failed wait does not undo the change.
  */
 export interface WaitingCall extends Call {
   /** @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline */
@@ -36,10 +35,10 @@ export interface CallHead {
   readonly requestId: string
   readonly deadlineMs: number
   readonly signal?: AbortSignal
-  /** The node on whose behalf the call is made. Always set for a worker's key. A node has less authority than an operator. */
+  /** Asks that the call counts as this node's, even on a manager, whose calls otherwise count as an operator's. */
   readonly by?: string
-  /** See `StoreCommand.who`. */
-  readonly who?: string | undefined
+  /** Set by the gate. A manager serves a call without it as a call of its own process. */
+  readonly principal?: Principal | undefined
 }
 
 /**

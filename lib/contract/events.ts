@@ -1,5 +1,9 @@
-/** The public types of the cluster's history. See docs/guides/events.md. */
+/** The cluster's history. See docs/guides/events.md. */
+
+import * as v from 'valibot'
 import type { EventFacts } from '../model/event.js'
+import { returns, verb } from './define.js'
+import { count, restrictedTo } from './schemas.js'
 
 export interface ClusterEvent extends EventFacts {
   /** Rises with each event. */
@@ -19,4 +23,18 @@ export interface EventOptions {
   /** Continues with new events, across leader changes, until `signal` aborts or the peer or client stops. */
   readonly follow?: boolean
   readonly signal?: AbortSignal
+}
+
+/** @internal */
+export const eventVerbs = {
+  /** Events with ids above `after`. A worker's key sees none about secrets and configs. */
+  'events.list': verb({
+    params: v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),
+    result: returns<{ readonly items: readonly ClusterEvent[]; readonly newest: number; readonly stale?: boolean }>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'restricted',
+    level: 3,
+    isList: true,
+  }),
 }

@@ -1,8 +1,13 @@
-/** The public types for images, registries and volumes. See docs/guides/images.md and docs/guides/volumes.md. */
-import type { BuildSettings } from '../drivers/engine-store.js'
+/** Images, builds and registries. See docs/guides/images.md. */
+
+import * as v from 'valibot'
+import type { BuildOutput, BuildSettings } from '../drivers/engine-store.js'
+import type { Credentials } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { List } from './objects.js'
+import { bytes, count, labels, nothing, shortText, spec } from './schemas.js'
 
 export interface BuildSpec extends BuildSettings {
   /** A directory on the caller's machine, or the files themselves by their relative paths. Then no disk is read. */
@@ -68,3 +73,101 @@ export interface Registries {
 
 /** Service account keys, which some registries take as passwords, have a few thousand characters. */
 export const passwordCharsMax = 16_384
+
+const ofBuild = { node: shortText, build: shortText }
+const buildSettings = v.strictObject({
+  image: shortText,
+  dockerfile: shortText,
+  args: v.optional(labels),
+  labels: v.optional(labels),
+  target: v.optional(shortText),
+  network: v.optional(shortText),
+  platform: v.optional(shortText),
+  noCache: v.optional(v.boolean()),
+  pull: v.optional(v.boolean()),
+})
+const passwordWords = `expected a text of at most ${passwordCharsMax} characters`
+const password = v.pipe(v.string(passwordWords), v.maxLength(passwordCharsMax, passwordWords))
+
+/** @internal */
+export const imageVerbs = {
+  /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
+  'images.pin': verb({
+    params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)) }),
+    result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    level: 3,
+  }),
+  /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image. */
+  'images.credentials': verb({
+    params: v.strictObject({ ref: shortText, image: shortText }),
+    result: returns<Credentials | null>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'agents',
+    level: 3,
+  }),
+  'images.progress': verb({
+    params: v.strictObject({ ref: shortText, image: shortText, words: shortText }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    level: 3,
+  }),
+  /** `node` is the preferred builder. `registries` are those of the base images. */
+  'builds.start': verb({
+    params: v.strictObject({ node: shortText, registries: v.array(shortText), settings: buildSettings }),
+    result: returns<Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string }>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'builds.feed': verb({
+    params: v.strictObject({ ...ofBuild, offset: count, data: bytes }),
+    result: returns<boolean>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'builds.read': verb({
+    params: v.strictObject({ ...ofBuild, from: count }),
+    result: returns<BuildOutput>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    level: 3,
+  }),
+  'builds.end': verb({
+    params: v.strictObject(ofBuild),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'registries.login': verb({
+    params: v.strictObject({ registry: shortText, username: shortText, password }),
+    result: returns<Registry & { readonly unchecked?: string }>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+    hidden: 'password',
+  }),
+  'registries.logout': verb({
+    params: v.strictObject({ registry: shortText }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'registries.list': verb({
+    params: nothing,
+    result: returns<List<Registry>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 3,
+    isList: true,
+  }),
+}

@@ -1,7 +1,13 @@
-/** The public types of the key-value store. See docs/guides/kv.md. */
+/** The key-value store. See docs/guides/kv.md. Programs base decisions on keys, so no read is stale unless it asks to be. */
+
+import * as v from 'valibot'
 import type { SkeinError } from '../base/errors.js'
+import { transactionItemsMax, ttlMsMax } from '../model/kv.js'
 import type { Call } from './call.js'
-import type { Version } from './objects.js'
+import { requestIdCharsMax } from './call.js'
+import { returns, verb } from './define.js'
+import type { List, Version } from './objects.js'
+import { bytes, count, key } from './schemas.js'
 
 export interface KeyEntry {
   readonly key: string
@@ -96,4 +102,102 @@ export interface KV {
    * @throws ERR_SKEIN_PRECONDITION if the value or the sum is not a safe integer
    */
   increment(key: string, by?: number, o?: Call & Pick<KeyLifetime, 'ttlMs'>): Promise<number>
+}
+
+/** @internal */
+export const gatheredPutsMax = 256
+/** @internal */
+export const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
+/** @internal */
+export const ttlSchema = v.optional(
+  v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)),
+)
+const condition = v.optional(v.union([count, v.literal('absent')]))
+const value = v.optional(v.custom<Uint8Array>(bytes.check, 'expected a string or a Uint8Array'))
+const check = v.strictObject({ key, version: condition, value })
+/** Without `value`, the key is deleted. */
+const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v.pipe(v.string(), v.maxLength(128))) })
+const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
+
+/** @internal */
+export const kvVerbs = {
+  'kv.get': verb({
+    params: v.strictObject({ key, stale: v.boolean() }),
+    result: returns<Omit<KeyEntry, 'key'> | null>(),
+    effect: 'read',
+    stale: 'ifAsked',
+    access: 'everybody',
+    level: 1,
+    isQueued: true,
+  }),
+  'kv.read': verb({
+    params: v.strictObject({ key }),
+    result: returns<KeyReading>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    level: 3,
+    isQueued: true,
+  }),
+  /** A page: the keys past `after`. */
+  'kv.list': verb({
+    params: v.strictObject({ prefix: key, after: v.optional(key) }),
+    result: returns<List<KeyEntry> & { readonly more: boolean }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    level: 1,
+    isList: true,
+    isQueued: true,
+  }),
+  'kv.put': verb({
+    params: v.strictObject({ key, value: bytes, ifVersion: condition }),
+    result: returns<Version>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 1,
+    isPut: true,
+    isBrief: true,
+    isQueued: true,
+  }),
+  /** Answers with the version or the final refusal of each put. If the call fails, its error holds for every put. */
+  'kv.puts': verb({
+    params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(gatheredPutsMax)) }),
+    result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 4,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.delete': verb({
+    params: v.strictObject({ key, ifVersion: v.optional(count) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 1,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.transaction': verb({
+    params: v.strictObject({
+      checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),
+      writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
+    }),
+    result: returns<Version>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.increment': verb({
+    params: v.strictObject({ key, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs: ttlSchema }),
+    result: returns<number>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    isBrief: true,
+    isQueued: true,
+  }),
 }

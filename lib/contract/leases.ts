@@ -1,8 +1,11 @@
-/** The public types of locks, singletons, leader work and schedules. See docs/guides/coordination.md. */
+/** Locks, singletons, leader work and schedules, and the leases behind them. See docs/guides/coordination.md. */
 
-import { claimNameBytesMax } from '../model/lease.js'
+import * as v from 'valibot'
+import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runErrorCharsMax } from '../model/lease.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { List } from './objects.js'
+import { count } from './schemas.js'
 
 /** The right to do some work, which one process has at a time. */
 export interface Turn {
@@ -141,4 +144,132 @@ export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes 
 export function isClaimName(name: unknown): name is string {
   if (typeof name !== 'string' || name === '') return false
   return Buffer.byteLength(name) <= claimNameBytesMax && !/[\p{Cc}\p{Surrogate}]/u.test(name)
+}
+
+const id = v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/))
+const whole = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+const short = v.pipe(v.string(), v.maxLength(256))
+/** Up to the latest time that a `Date` holds. */
+const timeMs = whole(0, 8.64e15)
+const claimName = v.custom<string>(isClaimName, claimNameWords)
+const byLease = v.strictObject({ lease: id })
+
+/** @internal */
+export const leaseVerbs = {
+  /** Only a peer sends `epoch`. With `mayExtend`, the leader lengthens a lease that is too short instead of refusing it. */
+  'leases.open': verb({
+    params: v.strictObject({
+      nonce: v.pipe(id, v.maxLength(32)),
+      node: id,
+      epoch: v.optional(count),
+      ttlMs: whole(leaseMsMin, leaseMsMax),
+      mayExtend: v.boolean(),
+    }),
+    result: returns<{ readonly lease: string; readonly ttlMs: number; readonly wallMs: number }>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+  }),
+  /** Writes nothing to the log. `sent` counts the grants on the holder's `lease` stream, and is null if the leader has none. */
+  'leases.renew': verb({
+    params: byLease,
+    result: returns<{ readonly sent: number | null; readonly wallMs: number }>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'upkeep',
+  }),
+  'leases.close': verb({
+    params: byLease,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+  }),
+  /** The grants of a lease. If the stream breaks, the leader checks whether the holder has died. */
+  lease: verb({
+    params: byLease,
+    result: returns<Grant>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'everybody',
+    level: 3,
+    lane: 'grants',
+  }),
+  /** Returns null if the claim must wait. The grant then arrives on the `lease` stream. */
+  'claims.ask': verb({
+    params: v.pipe(
+      v.strictObject({
+        ticket: id,
+        lease: id,
+        name: claimName,
+        kind: v.picklist(claimKinds),
+        ifFree: v.boolean(),
+        timetable: v.optional(v.strictObject({ expression: short, timezone: short, missed: v.picklist(['skip', 'run-once']) })),
+      }),
+      v.check(({ kind, name }) => (kind === 'leader') === (name === leaderDuty), `only leader work is named ${leaderDuty}`),
+      v.check(({ kind, timetable }) => (kind === 'schedule') === (timetable !== undefined), 'only a schedule has a timetable'),
+    ),
+    result: returns<Grant | null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  'claims.drop': verb({
+    params: v.strictObject({ ticket: id }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  /** Returns the run's fence, or null if this time may not start. */
+  'runs.start': verb({
+    params: v.strictObject({ ticket: id, forMs: timeMs }),
+    result: returns<number | null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+  }),
+  /** Returns how many runs in a row have failed, on any peer. */
+  'runs.end': verb({
+    params: v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
+    result: returns<number>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+    lane: 'claims',
+  }),
+  'runs.skip': verb({
+    params: v.strictObject({ ticket: id, fromMs: timeMs, toMs: timeMs, why: v.picklist(['busy', 'absent']) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 5,
+    lane: 'claims',
+  }),
+  /** For a scheduled run that returned after its claim had ended. */
+  'runs.succeed': verb({
+    params: v.strictObject({ name: claimName, ticket: id, fence: count }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 5,
+    lane: 'claims',
+  }),
+  'duties.list': verb({
+    params: v.strictObject({ only: v.optional(v.literal('lock')) }),
+    result: returns<List<Duty<number>>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 3,
+    isList: true,
+  }),
 }

@@ -1,5 +1,11 @@
 /** The output of tasks. */
 
+import * as v from 'valibot'
+import type { Checked } from './define.js'
+import { returns, verb } from './define.js'
+import { LogPosition } from './log-position.js'
+import { count, ref } from './schemas.js'
+
 export interface LogLine {
   readonly task: string
   readonly node: string
@@ -12,13 +18,30 @@ export interface LogLine {
   readonly continues?: true
 }
 
-export interface LogRequest {
-  readonly service?: string
-  readonly task?: string
-  readonly follow: boolean
+/** @internal */
+const logRequest = v.strictObject({
+  service: v.optional(ref),
+  task: v.optional(ref),
+  follow: v.boolean(),
   /** Ends a followed stream when the job in `service` has ended and all its output was sent. */
-  readonly untilJobEnds?: boolean
-  readonly tail?: number
-  readonly sinceMs?: number
-  readonly streams?: readonly ('stdout' | 'stderr')[]
+  untilJobEnds: v.optional(v.boolean()),
+  tail: v.optional(count),
+  sinceMs: v.optional(v.number()),
+  streams: v.optional(v.array(v.picklist(['stdout', 'stderr']))),
+})
+
+/** @internal */
+export type LogRequest = Checked<v.InferOutput<typeof logRequest>>
+
+/** @internal */
+export const logVerbs = {
+  logs: verb({
+    params: logRequest,
+    result: returns<LogLine>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'everybody',
+    level: 1,
+    cursor: (request) => (request.follow ? new LogPosition(request) : undefined),
+  }),
 }

@@ -1,6 +1,11 @@
-/** The public types of an app's replicated state machines. See docs/guides/state-machines.md. */
+/** An app's replicated state machines. See docs/guides/state-machines.md. */
+
+import * as v from 'valibot'
+import { isMachineName, machineNameWords, messageBytesMax } from '../model/machine.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { List } from './objects.js'
+import { bytes, nothing } from './schemas.js'
 
 /** Turns commands into bytes and back. */
 export interface Codec<C> {
@@ -117,3 +122,51 @@ export type MachineAnswer =
   | { readonly type: 'local'; readonly words: string }
   /** The leader's copy has no answer in time, or no longer has it. */
   | { readonly type: 'missing'; readonly words: string }
+
+const name = v.custom<string>(isMachineName, machineNameWords)
+const message = v.pipe(bytes, v.maxLength(messageBytesMax))
+
+/** @internal */
+export const machineVerbs = {
+  /** `index` is the command's place in the log. */
+  'machines.propose': verb({
+    params: v.strictObject({
+      name,
+      command: message,
+      version: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
+    }),
+    result: returns<{ readonly index: number; readonly answer: MachineAnswer }>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 4,
+    isQueued: true,
+  }),
+  /** `message` is encoded plain data. */
+  'machines.query': verb({
+    params: v.strictObject({ name, message }),
+    result: returns<MachineAnswer>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    level: 4,
+    isQueued: true,
+  }),
+  'machines.list': verb({
+    params: nothing,
+    result: returns<List<MachineInfo>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 4,
+    isList: true,
+    isQueued: true,
+  }),
+  'machines.remove': verb({
+    params: v.strictObject({ name }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 4,
+    isQueued: true,
+  }),
+}

@@ -1,10 +1,13 @@
-/** The public types of networks and endpoints. */
+/** Networks and endpoints. */
 
 import type { Agent } from 'node:http'
+import * as v from 'valibot'
 import type { EngineNetwork } from '../model/network.js'
 import type { ResolvedPort } from '../model/port.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
+import { byFilter, byRef, labels } from './schemas.js'
 
 /** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
 export interface Network extends Meta {
@@ -103,3 +106,38 @@ export interface Endpoints {
 
 /** The `dispatcher` option of Node's `fetch`. The DOM's types do not have that option. */
 export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatcher } ? NonNullable<Dispatcher> : object
+
+/** @internal */
+export const networkVerbs = {
+  'networks.create': verb({
+    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()) }),
+    result: returns<Network>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'networks.get': verb({
+    params: byRef,
+    result: returns<Network>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  'networks.list': verb({
+    params: byFilter,
+    result: returns<List<Network>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+    isList: true,
+  }),
+  'networks.remove': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+}

@@ -1,9 +1,12 @@
 /** Nodes: their states, availability, labels and roles. */
 
+import * as v from 'valibot'
 import type { HostProblem } from '../drivers/engine-store.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'
+import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
 
 export interface Node extends Meta {
   readonly name: string
@@ -108,4 +111,70 @@ export interface HostReport {
   readonly nodeName: string
   /** Empty if all is well. */
   readonly problems: readonly HostProblem[]
+}
+
+/** @internal */
+export const nodeVerbs = {
+  'nodes.list': verb({
+    params: nothing,
+    result: returns<List<Node>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+    isList: true,
+  }),
+  'nodes.get': verb({
+    params: byRef,
+    result: returns<Node>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
+  'nodes.availability': verb({
+    params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'ownNode',
+    level: 1,
+  }),
+  'nodes.label': verb({
+    params: labelChange,
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'nodes.role': verb({
+    params: v.strictObject({ ref, role: nodeRole }),
+    result: returns<Node>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  /** Like `nodes.remove` with `force`, for a node that removes itself. */
+  'nodes.leave': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'ownNode',
+    level: 5,
+  }),
+  'nodes.remove': verb({
+    params: v.strictObject({ ref, force: v.boolean() }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'hosts.check': verb({
+    params: v.strictObject({ ref: v.exactOptional(shortText) }),
+    result: returns<readonly HostReport[]>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    level: 5,
+  }),
 }

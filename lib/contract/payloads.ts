@@ -1,7 +1,10 @@
-/** The public types of secrets and configs. */
+/** Secrets and configs. A worker cannot request them. It receives those that its tasks need with its assignments. */
 
+import * as v from 'valibot'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
+import { byFilter, byRef, bytes, labelChange, labels, ref } from './schemas.js'
 
 /** A value that only the tasks of services that reference it can read. The API never returns the value. */
 export interface Secret extends Meta {
@@ -62,4 +65,98 @@ export interface Configs {
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Config>
   /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
   remove(ref: string, o?: Call): Promise<void>
+}
+
+const newPayload = v.strictObject({ name: v.string(), data: bytes, labels })
+
+/** @internal */
+export const payloadVerbs = {
+  'secrets.create': verb({
+    params: newPayload,
+    result: returns<Secret>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+    hidden: 'data',
+  }),
+  'secrets.get': verb({
+    params: byRef,
+    result: returns<Secret>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 1,
+  }),
+  /** Allows guessing a value, so it is only for roles that could give the secret to a task anyway. */
+  'secrets.matches': verb({
+    params: v.strictObject({ ref, data: bytes }),
+    result: returns<boolean>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    level: 3,
+    hidden: 'data',
+  }),
+  'secrets.list': verb({
+    params: byFilter,
+    result: returns<List<Secret>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 1,
+    isList: true,
+  }),
+  'secrets.update': verb({
+    params: labelChange,
+    result: returns<Secret>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'secrets.remove': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'configs.create': verb({
+    params: newPayload,
+    result: returns<Config>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+    hidden: 'data',
+  }),
+  'configs.get': verb({
+    params: byRef,
+    result: returns<ConfigWithData>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 1,
+  }),
+  'configs.list': verb({
+    params: byFilter,
+    result: returns<List<Config>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 1,
+    isList: true,
+  }),
+  'configs.update': verb({
+    params: labelChange,
+    result: returns<Config>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'configs.remove': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
 }

@@ -1,7 +1,11 @@
-/** The public types of rollouts, rollbacks, plans and drains. */
+/** Rollouts, rollbacks and plans. */
+
+import * as v from 'valibot'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
+import { byRef, count, ref, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
 /** The current version of a service, or an earlier version that a rollback can restore. */
@@ -40,4 +44,38 @@ export interface ServiceRollouts {
   planAll(specs: readonly ServiceSpec[], o?: Call): Promise<readonly ServicePlan[]>
   /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
+}
+
+/** @internal */
+export const rolloutVerbs = {
+  'rollouts.rollback': verb({
+    params: v.strictObject({ ref, to: v.optional(count) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'rollouts.steer': verb({
+    params: v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'rollouts.versions': verb({
+    params: byRef,
+    result: returns<{ readonly items: readonly ServiceVersion[]; readonly stale?: boolean }>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 3,
+  }),
+  'rollouts.plan': verb({
+    params: v.strictObject({ specs: v.array(spec), missing: v.picklist(['refuse', 'assume']) }),
+    result: returns<{ readonly items: readonly ServicePlan[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    level: 3,
+  }),
 }

@@ -1,6 +1,8 @@
-/** The verbs about HTTP routes, and the requests that the leader sends to the proxies for them. */
+/** HTTP routes: holding requests, explaining a URL, and the state of certificates. */
+
 import * as v from 'valibot'
 import { holdMsMax } from '../model/http-route.js'
+import { returns, verb } from './define.js'
 
 export interface Hold {
   /** The service's name. */
@@ -39,21 +41,29 @@ export interface RouteCertificate {
   readonly problem?: string
 }
 
-export interface HttpVerbs {
-  /** A `forMs` of 0 ends the hold. */
-  'routes.hold': [{ readonly ref: string; readonly forMs: number }, Hold]
-  /** `addresses` are those of the URL's host, as the caller resolves it. */
-  'routes.why': [{ readonly url: string; readonly addresses: readonly string[] }, UrlWhy]
-}
-
 const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
 const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
 
 /** @internal */
-export const httpSchemas = {
-  'routes.hold': v.strictObject({
-    ref: short,
-    forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
+export const routeVerbs = {
+  /** A `forMs` of 0 ends the hold. */
+  'routes.hold': verb({
+    params: v.strictObject({
+      ref: short,
+      forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
+    }),
+    result: returns<Hold>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
   }),
-  'routes.why': v.strictObject({ url: v.string(), addresses: v.pipe(v.array(short), v.maxLength(256)) }),
-} as const
+  /** `addresses` are those of the URL's host, as the caller resolves it. */
+  'routes.why': verb({
+    params: v.strictObject({ url: v.string(), addresses: v.pipe(v.array(short), v.maxLength(256)) }),
+    result: returns<UrlWhy>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 3,
+  }),
+}

@@ -1,13 +1,16 @@
 /** Services: creating, changing and removing them. */
 
+import * as v from 'valibot'
 import type { LogOptions } from '../drivers/driver.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, WaitingCall } from './call.js'
+import { returns, verb } from './define.js'
 import type { LogLine } from './logs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
+import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
@@ -70,4 +73,77 @@ export interface Services extends ServiceRollouts {
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)
    */
   endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
+}
+
+/** @internal */
+export const serviceVerbs = {
+  'services.create': verb({
+    params: v.strictObject({ spec }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  /** A worker's key can only confirm a service. */
+  'services.ensure': verb({
+    params: v.strictObject({ spec, restrictedTo }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'restricted',
+    level: 3,
+  }),
+  'services.get': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  'services.list': verb({
+    params: byFilter,
+    result: returns<List<Service>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+    isList: true,
+  }),
+  'services.replace': verb({
+    params: v.strictObject({ ref, spec, version: count, takeFrom: v.optional(v.array(ref)) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'services.scale': verb({
+    params: v.strictObject({ ref, replicas: v.number() }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  'services.restart': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    level: 2,
+  }),
+  'services.remove': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 1,
+  }),
+  /** A worker only learns the endpoints of networks that its own tasks are on. */
+  'services.endpoints': verb({
+    params: byRef,
+    result: returns<List<Endpoint>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 1,
+  }),
 }

@@ -1,5 +1,8 @@
 /** The state of the cluster as one peer sees it. */
+
 import type { NodeRole } from '../model/node.js'
+import { returns, verb } from './define.js'
+import { nothing } from './schemas.js'
 
 export interface Status {
   readonly cluster: string
@@ -19,4 +22,17 @@ export interface Status {
    * has level 1 and omits the field.
    */
   readonly level?: number
+}
+
+/** @internal */
+export const statusVerbs = {
+  status: verb({
+    params: nothing,
+    result: returns<Status>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    level: 1,
+    lane: 'status',
+  }),
 }

@@ -1,9 +1,14 @@
 /** Tasks: their states, the reasons for them, and commands that run inside them. */
+
+import * as v from 'valibot'
 import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { LogLine } from './logs.js'
 import type { List, Meta } from './objects.js'
+import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
+import { byRef, ref } from './schemas.js'
 
 export interface Task extends Meta {
   /** `web.1` */
@@ -68,4 +73,61 @@ export interface Tasks {
   /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
+}
+
+/** @internal */
+export interface TaskPage extends List<Task> {
+  /** Cursor of the next page. Absent on the last page, and without paging. */
+  readonly next?: string
+  /** The manager's wall clock, for comparison with the timestamps of tasks. Absent without paging. */
+  readonly atMs?: number
+}
+
+/** @internal */
+export const taskVerbs = {
+  /**
+   * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each answer's `next`. Pages include the
+   * tasks of removed services that are still stopping. Release 0.1.0 has no paging, and refuses `after`.
+   */
+  'tasks.list': verb({
+    params: v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
+    result: returns<TaskPage>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+    isList: true,
+  }),
+  'tasks.get': verb({
+    params: byRef,
+    result: returns<Task>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  'tasks.why': verb({
+    params: byRef,
+    result: returns<Why>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    level: 1,
+  }),
+  'tasks.exec': verb({
+    params: v.strictObject({ ref, request: taskRequestSchema }),
+    result: returns<TaskAnswer>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'operators',
+    level: 3,
+  }),
+  'tasks.stats': verb({
+    params: byRef,
+    result: returns<TaskAnswer>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    access: 'everybody',
+    level: 3,
+  }),
 }

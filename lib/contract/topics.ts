@@ -1,5 +1,10 @@
-/** The public types of topics. See docs/guides/topics.md. */
+/** Topics. See docs/guides/topics.md. */
+
+import * as v from 'valibot'
+import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../model/topic.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
+import { bytes, count, key } from './schemas.js'
 
 export interface SubscribeOptions {
   /** Ends the subscription. */
@@ -23,4 +28,37 @@ export interface Topics {
   broadcast(topic: string, message: unknown, o?: Omit<Call, 'requestId'>): Promise<void>
   /** Starts to collect the topic's messages at once. @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (too many topics) */
   subscribe<Message = unknown>(topic: string, o?: SubscribeOptions): Subscription<Message>
+}
+
+/** @internal */
+export const topicSchema = v.pipe(key, v.nonEmpty(), v.maxLength(256))
+const message = v.strictObject({ topic: topicSchema, data: v.pipe(bytes, v.maxLength(messageBytesMax)), serial: count })
+
+/** @internal */
+export const topicVerbs = {
+  'topics.send': verb({
+    params: v.strictObject({
+      sender: v.pipe(v.string(), v.maxLength(128)),
+      messages: v.pipe(v.array(message), v.maxLength(batchMessagesMax)),
+    }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+  }),
+  /**
+   * Without `after`, returns only the current position. With `wait`, waits for a message. It is no read of the tables, so it
+   * needs a leader with a quorum but no round of Raft.
+   */
+  'topics.poll': verb({
+    params: v.strictObject({
+      topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
+      after: v.optional(v.strictObject({ term: count, index: count })),
+      wait: v.boolean(),
+    }),
+    result: returns<TopicPage>(),
+    effect: 'write',
+    access: 'everybody',
+    level: 3,
+  }),
 }

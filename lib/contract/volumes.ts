@@ -1,7 +1,12 @@
 /** Volumes, and the nodes that hold their data. */
+
+import * as v from 'valibot'
+import type { Admission } from '../drivers/engine-store.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'
+import { returns, verb } from './define.js'
 import type { List } from './objects.js'
+import { nothing, shortText, spec } from './schemas.js'
 
 export interface Volume {
   /** A volume's name, or `PATH@SERVICE.SLOT` for a directory that skein creates. */
@@ -43,4 +48,58 @@ export interface Volumes {
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not answer)
    */
   remove(name: string, o?: Call & { readonly force?: boolean }): Promise<void>
+}
+
+/** A path, with the name of a service and a slot. */
+const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
+
+/** @internal */
+export const volumeVerbs = {
+  'volumes.list': verb({
+    params: nothing,
+    result: returns<List<Volume>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 3,
+    isList: true,
+  }),
+  'volumes.get': verb({
+    params: v.strictObject({ name }),
+    result: returns<Volume>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'operators',
+    level: 3,
+  }),
+  'volumes.remove': verb({
+    params: v.strictObject({ name, force: v.boolean() }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 3,
+  }),
+  'volumes.bind': verb({
+    params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
+    result: returns<Volume>(),
+    effect: 'write',
+    access: 'operators',
+    level: 5,
+  }),
+  /** Binds the data of services that are about to be created one by one. */
+  'volumes.reserve': verb({
+    params: v.strictObject({ specs: v.array(spec) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    level: 5,
+  }),
+  /** Called by the node `ref` before it creates the container of one of its tasks. */
+  'volumes.admit': verb({
+    params: v.strictObject({ ref: shortText, task: shortText, imagePaths: v.array(name) }),
+    result: returns<Admission>(),
+    effect: 'write',
+    access: 'agents',
+    level: 5,
+  }),
 }

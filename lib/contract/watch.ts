@@ -1,7 +1,11 @@
-/** The public types of `watch` and `follow`. */
+/** `watch` and `follow`: changes as they happen, and progress towards goals. */
 
+import * as v from 'valibot'
 import type { TaskState } from '../model/task.js'
+import type { Cursor } from './define.js'
+import { returns, verb } from './define.js'
 import type { Meta, Version } from './objects.js'
+import { key } from './schemas.js'
 
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
@@ -111,3 +115,32 @@ export type Followed =
   | { readonly goal: Goal; readonly state: 'under way' | 'reached'; readonly progress: Progress }
   /** `progress` is the last that was seen, if any. */
   | { readonly goal: Goal; readonly state: 'failed'; readonly error: Error; readonly progress: Progress | undefined }
+
+function versionCursor<Params extends { readonly since?: Version }>(params: Params): Cursor<Params, Change> {
+  let { since } = params
+  return {
+    request: () => (since === undefined ? params : { ...params, since }),
+    isNew({ version }) {
+      since = version
+      return true
+    },
+  }
+}
+
+/** @internal */
+export const watchVerbs = {
+  watch: verb({
+    params: v.strictObject({
+      kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
+      prefix: v.optional(key),
+      // The version is fractional for a change that is not the last of its command.
+      since: v.optional(v.pipe(v.number(), v.finite(), v.minValue(0))),
+    }),
+    result: returns<Change>(),
+    effect: 'stream',
+    servedBy: 'manager',
+    access: 'everybody',
+    level: 1,
+    cursor: versionCursor,
+  }),
+}

@@ -1,4 +1,5 @@
 /** The holder's side of a lease: renews it, receives grants, and aborts before the leader can end the lease. */
+
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../base/abort.js'
 import { backoffMs } from '../base/backoff.js'
@@ -7,8 +8,7 @@ import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retry, retryClassOf } from '../base/retry.js'
 import type { Turnstile } from '../base/turnstile.js'
-import type { ControlCaller } from '../contract/control.js'
-import type { LeaseVerbs } from '../contract/lease-verbs.js'
+import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
 import type { Grant } from '../contract/leases.js'
 import { deathGraceMs } from '../model/lease.js'
 import type { HolderWorld } from './world.js'
@@ -65,7 +65,7 @@ export class HeldLease {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: LeaseVerbs['leases.open'][1], sentMs: number, shared: Shared) {
+  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: Result<'leases.open'>, sentMs: number, shared: Shared) {
     this.id = lease
     this.#shared = shared
     this.#world = world
@@ -110,18 +110,32 @@ export class HeldLease {
 
   /**
    * Repeats a write until it has an answer.
-   * @param beforeSending Called when the write has waited for its turn in a burst. It throws to cancel the write.
-   * @throws {SkeinError} a final refusal, ERR_SKEIN_ABORTED if the lease ends, or what `beforeSending` throws
+   * @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends
    */
-  call<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0], beforeSending?: () => void): Promise<LeaseVerbs[V][1]> {
-    return (verb === 'claims.ask' ? this.#shared.asks : this.#shared.others).pass(() => {
-      if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
-      beforeSending?.()
+  call<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
+    return this.#shared.others.pass(() => {
+      this.#throwIfEnded(verb)
       return this.#write(verb, params)
     })
   }
 
-  #write<V extends keyof LeaseVerbs>(verb: V, params: LeaseVerbs[V][0]): Promise<LeaseVerbs[V][1]> {
+  /**
+   * Like `call`, in a queue of its own, so that a burst of claims does not hold up releases.
+   * @param beforeSending Called when the claim has waited for its turn. It throws to cancel the claim.
+   */
+  ask(claim: Params<'claims.ask'>, beforeSending: () => void): Promise<Result<'claims.ask'>> {
+    return this.#shared.asks.pass(() => {
+      this.#throwIfEnded('claims.ask')
+      beforeSending()
+      return this.#write('claims.ask', claim)
+    })
+  }
+
+  #throwIfEnded(verb: Verb): void {
+    if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
+  }
+
+  #write<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
     const { caller, clock, random } = this.#world
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const answer = retry(
@@ -133,7 +147,7 @@ export class HeldLease {
         if (!this.isLive()) throw error
       },
     )
-    return abortable(answer, this.signal, verb) as Promise<LeaseVerbs[V][1]>
+    return abortable(answer, this.signal, verb) as Promise<Result<V>>
   }
 
   /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */

@@ -4,7 +4,7 @@ import { backoffMs } from '../base/backoff.js'
 import { makeId } from '../base/ids.js'
 import { pause } from '../base/pause.js'
 import { retry, retryClassOf } from '../base/retry.js'
-import type { LeaseVerbs } from '../contract/lease-verbs.js'
+import type { Params } from '../contract/control.js'
 import type { HolderWorld } from './world.js'
 
 const deadlineMs = 5_000
@@ -12,7 +12,7 @@ const deadlineMs = 5_000
 /** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
 export async function reportLateSuccess(
   { caller, clock, random }: HolderWorld,
-  run: LeaseVerbs['runs.succeed'][0],
+  run: Params<'runs.succeed'>,
   withdrawn: AbortSignal,
 ): Promise<void> {
   const head = { requestId: makeId(random), deadlineMs }

@@ -45,7 +45,7 @@ export class OwnClaim implements ClaimListener {
     const { lease, ticket } = this
     if (!lease.isLive()) return this.lost(lease.signal.reason)
     lease.claims.set(ticket, this)
-    const answer = lease.call('claims.ask', { ...request, ticket, lease: lease.id }, () => {
+    const answer = lease.ask({ ...request, ticket, lease: lease.id }, () => {
       this.#ended.signal.throwIfAborted()
       onSent?.()
     })

@@ -618,7 +618,7 @@ export class Manager {
       leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
       linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
       forward: (node, verb, params, head) => o.forward(node, verb, params, head),
-      forwardStream: (node, verb, params, signal) => o.forwardStream(node, verb, params, signal),
+      forwardStream: (...request) => o.forwardStream(...request),
       invite: (role) => this.invite(role),
       rotateToken: (role, requestId) => this.#join.rotateToken(role, requestId),
       authority: () => this.#join.describe(),

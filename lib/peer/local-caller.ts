@@ -3,18 +3,28 @@ import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { Rounds } from '../base/rounds.js'
 import { isInconclusive } from '../client/connection/link-caller.js'
-import { LogPosition } from '../client/connection/log-position.js'
 import type { CallHead } from '../contract/call.js'
-import type { ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../contract/control.js'
-import { readVerbs, unknownOutcome } from '../contract/control.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../contract/control.js'
+import type { Cursor } from '../contract/define.js'
+import type { Principal } from '../contract/principal.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const lookEveryMs = 1_000
 const againMs = 50
 
+type Open = (source: ControlCaller, signal: AbortSignal | undefined) => AsyncIterable<unknown>
+type AnyCursor = Cursor<unknown, unknown>
+
 /** This peer as a manager. */
 export interface OwnManager {
-  readonly node?: string
   readonly control: ControlCaller
   /** This manager has had no leader for a while, but reaches managers that may know one. */
   readonly isCutOff: boolean
@@ -55,20 +65,20 @@ export class OwnCaller implements ControlCaller {
     return this.#world.stopping
   }
 
-  async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const { manager, relay, clock, stopping } = this.#world
     const own = manager()
-    if (own === undefined || (own.isCutOff && verb !== 'status')) return await relay.call(verb, params, head)
+    const traits = traitsOf(verb)
+    if (own === undefined || (own.isCutOff && traits.stale !== 'always')) return await relay.call(verb, params, head)
     const endMs = clock.now() + head.deadlineMs
     try {
-      // Key writes make no events, so they need no requester.
-      return await own.control.call(verb, params, verb.startsWith('kv.') ? head : { ...head, who: own.node })
+      return await own.control.call(verb, params, head)
     } catch (error) {
       // The outcome is unknown: this peer stopped being a manager before the leader answered.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       const mayGoOn =
         isLost || isSkeinError(error, 'ERR_SKEIN_STOPPED') || (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && own.isCutOff)
-      const failure = isLost && !readVerbs.has(verb) ? unknownOutcome(verb, head.requestId, error) : undefined
+      const failure = isLost && traits.effect === 'write' ? unknownOutcome(verb, head.requestId, error) : undefined
       if (!mayGoOn || stopping.aborted || clock.now() >= endMs) throw failure ?? error
       try {
         return await relay.call(verb, params, { ...head, deadlineMs: endMs - clock.now() })
@@ -80,39 +90,42 @@ export class OwnCaller implements ControlCaller {
 
   async *stream<V extends StreamVerb>(
     verb: V,
-    params: ControlStreams[V][0],
+    params: Params<V>,
     signal: AbortSignal | undefined,
-  ): AsyncGenerator<ControlStreams[V][1]> {
-    if (verb === 'watch') yield* this.#watch(params as ControlStreams['watch'][0], signal) as AsyncGenerator<ControlStreams[V][1]>
-    else if (verb !== 'logs') yield* this.#source().stream(verb, params, signal)
-    else yield* this.#logs(params as ControlStreams['logs'][0], signal) as AsyncGenerator<ControlStreams[V][1]>
+    principal?: Principal,
+  ): AsyncGenerator<Result<V>> {
+    const traits = traitsOf(verb)
+    const cursor = traits.cursor?.(params)
+    const open: Open = (source, over) => source.stream(verb, (cursor?.request() ?? params) as Params<V>, over, principal)
+    const fromAny = traits.servedBy === 'manager' && cursor !== undefined
+    if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<Result<V>>
+    else
+      yield* (fromAny ? this.#fromBest(open, cursor, signal) : this.#fromLeader(open, cursor, signal)) as AsyncIterable<Result<V>>
   }
 
-  /** Followed logs resume after the leader that collects them is lost. */
-  async *#logs(params: ControlStreams['logs'][0], signal: AbortSignal | undefined): AsyncGenerator<ControlStreams['logs'][1]> {
+  /** With a cursor, resumes after the leader that serves the stream is lost. */
+  async *#fromLeader(open: Open, cursor: AnyCursor | undefined, signal: AbortSignal | undefined): AsyncGenerator {
     const { stopping, clock } = this.#world
-    const position = new LogPosition(params)
     for (;;) {
       try {
         const source = this.#world.manager()?.control ?? this.#world.relay
-        for await (const line of source.stream('logs', position.request(), signal)) if (position.isNew(line)) yield line
+        for await (const item of open(source, signal)) if (cursor?.isNew(item) ?? true) yield item
         return
       } catch (error) {
         const mayRetry = isInconclusive(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')
-        if (!params.follow || !mayRetry || stopping.aborted || signal?.aborted) throw error
+        if (cursor === undefined || !mayRetry || stopping.aborted || signal?.aborted) throw error
         await pause(clock, againMs, signal)
       }
     }
   }
 
   /**
-   * When this peer changes role or loses the leader, the watch resumes from its last version on the best source. That includes
+   * When this peer changes role or loses the leader, the stream resumes on the best source. That includes
    * switching to the local manager, which may be the only manager left.
    */
-  async *#watch(params: ControlStreams['watch'][0], signal: AbortSignal | undefined): AsyncGenerator<ControlStreams['watch'][1]> {
+  async *#fromBest(open: Open, cursor: AnyCursor, signal: AbortSignal | undefined): AsyncGenerator {
     const { stopping, clock } = this.#world
     const over = AbortSignal.any(signal === undefined ? [stopping] : [stopping, signal])
-    let reached = params
     while (!over.aborted) {
       const source = this.#source()
       const elsewhere = new AbortController()
@@ -120,10 +133,7 @@ export class OwnCaller implements ControlCaller {
       // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {
-        for await (const item of source.stream('watch', reached, AbortSignal.any([over, elsewhere.signal]))) {
-          reached = { ...params, since: item.version }
-          yield item
-        }
+        for await (const item of open(source, AbortSignal.any([over, elsewhere.signal]))) if (cursor.isNew(item)) yield item
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw error
       } finally {

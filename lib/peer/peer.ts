@@ -9,12 +9,14 @@ import { ManagerChoice, managersOf } from '../client/connection/manager-choice.j
 import { PutGatherer } from '../client/connection/put-gatherer.js'
 import type { Call } from '../contract/call.js'
 import type { Cluster } from '../contract/cluster.js'
+import type { ControlCaller } from '../contract/control.js'
 import type { Replication } from '../contract/machines.js'
 import type { Endpoints } from '../contract/networks.js'
 import type { ManagerAddress } from '../contract/peers/session.js'
 import type { Status } from '../contract/status.js'
 import { Coordinator } from '../coordination/index.js'
 import { replicationOver } from '../machines/index.js'
+import { Gate } from '../manager/control/gate.js'
 import type { NodeRole } from '../model/node.js'
 import { tcpTriage } from '../overlay/swim/index.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
@@ -79,8 +81,9 @@ class RunningPeer implements Peer {
   /** Aborts during a stop, once too few managers remain to commit anything. */
   readonly #deserted = new AbortController()
   readonly #ended: Deferred<unknown> = deferred<unknown>()
-  readonly #relay: LinkCaller
-  readonly #caller: OwnCaller
+  readonly #gate: Gate
+  /** Makes the calls of this process, through the gate. */
+  readonly #caller: ControlCaller
   readonly #choice = new ManagerChoice(
     managersOf({
       self: () => this.id,
@@ -111,8 +114,9 @@ class RunningPeer implements Peer {
     this.#state = new PeerState(network, options)
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
     const relay = new LinkCaller({ clock, random, stopping, choice })
-    this.#relay = relay
-    this.#caller = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
+    const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
+    this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own })
+    this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const caller = new CallQueue(new PutGatherer(this.#caller, clock), clock)
     this.#coordinator = new Coordinator({
       caller,
@@ -150,7 +154,7 @@ class RunningPeer implements Peer {
       this.#web.monitoringPart,
       this.#web.dashboardPart,
       { name: 'identity', start: () => loadIdentity(state), stop: () => state.identity.settled() },
-      { name: 'links', start: () => startLinks(state, this.#relay), stop: () => state.pool?.stop() },
+      { name: 'links', start: () => startLinks(state, this.#gate), stop: () => state.pool?.stop() },
       { name: 'failure watch', start: () => this.#watchFailures() },
       { name: 'cluster check', start: () => verifyCluster(state) },
       { name: 'address', start: () => chooseAddress(state) },

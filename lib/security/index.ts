@@ -3,11 +3,10 @@
  *
  * May import: base, model, storage. Must never know: raft, the store, how bytes travel.
  * Certificates of our own making prove who is who (`certificate`, `trust`, `credentials`); `authority` issues them from the
- * replicated record; a join token pins the root and lets a newcomer ask for one; `authorize` is the table of who may do what.
+ * replicated record; a join token pins the root and lets a newcomer ask for one.
  * @module
  */
 export * from './authority.js'
-export * from './authorize.js'
 export {
   certificateMaxBytes,
   digestOf,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { LogPosition } from '../../lib/client/connection/log-position.js'
+import { LogPosition } from '../../lib/contract/log-position.js'
 import type { LogRequest } from '../../lib/contract/logs.js'
 
 interface Line {

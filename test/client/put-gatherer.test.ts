@@ -6,8 +6,8 @@ import { PutGatherer } from '../../lib/client/connection/put-gatherer.js'
 import { kvOver } from '../../lib/client/kv/kv.js'
 import type { CallHead } from '../../lib/contract/call.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
-import { readParams } from '../../lib/contract/control.js'
-import { kvVerbs } from '../../lib/manager/control/kv-verbs.js'
+import { readParams } from '../../lib/contract/read-params.js'
+import { kvHandlers } from '../../lib/manager/control/kv-verbs.js'
 import { writerOf } from '../../lib/manager/control/writer.js'
 import { OptionWarnings } from '../../lib/model/option-warnings.js'
 import { Store } from '../../lib/store/index.js'
@@ -26,11 +26,11 @@ async function manager(faults: Record<string, Error> = {}) {
       return store.apply(data, { index: store.appliedIndex + 1 })
     },
   })
-  const verbs = kvVerbs(store, writerOf(store))
+  const verbs = kvHandlers(store, writerOf(store))
   const call = async (verb: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
     sent.push(verb)
     if (verb in faults) throw faults[verb]
-    return await verbs[verb](readParams(verb, params), head)
+    return await verbs[verb](readParams(verb, params), { ...head, principal: { role: 'app' } })
   }
   const kv = kvOver(
     new PutGatherer({ call } as unknown as ControlCaller, clock),

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { topicsOver } from '../../lib/client/topics/topics.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
-import { topicVerbs } from '../../lib/manager/control/topic-verbs.js'
+import { topicHandlers } from '../../lib/manager/control/topic-verbs.js'
 import { backlogMax } from '../../lib/model/topic.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
@@ -10,7 +10,7 @@ import { ManualClock } from '../../lib/testing/manual-clock.js'
 function open() {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
-  const verbs = topicVerbs({ clock, term: () => leader.over.signal, status: () => leader })
+  const verbs = topicHandlers({ clock, term: () => leader.over.signal, status: () => leader })
   const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
     if (verb === 'topics.send' && leader.isFailing) {
       await verbs[verb](params, head)

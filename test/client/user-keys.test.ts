@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { readParams } from '../../lib/contract/control.js'
+import { readParams } from '../../lib/contract/read-params.js'
 import { checkLabels } from '../../lib/model/check-node.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import { resolvePeerOptions } from '../../lib/peer/options.js'

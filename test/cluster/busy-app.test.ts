@@ -1,6 +1,6 @@
 // An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
 import t from 'tap'
-import { maybeStaleVerbs } from '../../lib/contract/control.js'
+import { traitsOf, verbNames } from '../../lib/contract/control.js'
 import { connect } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
@@ -58,7 +58,7 @@ await t.test('without a quorum each answer is marked or refused, and the writer 
     t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),
   ])
   t.same(
-    [...maybeStaleVerbs].filter((verb) => /^kv\.|matches|query/.test(verb)),
+    verbNames.filter((verb) => /^kv\.|matches|query/.test(verb) && traitsOf(verb).stale === 'marked'),
     [],
   )
 })

@@ -1,7 +1,9 @@
 /** Checks what a stolen certificate permits, using raw links to the test's own peers. */
+
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { askCredential, joinCluster } from '../../lib/client/connection/join-requests.js'
+import { methods } from '../../lib/contract/authorize.js'
 import { connect, createPeer, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
 import {
@@ -10,7 +12,6 @@ import {
   type LinkRole,
   makeKeyPair,
   parseJoinString,
-  permissions,
   trustOfToken,
 } from '../../lib/security/index.js'
 import { eventually, freshDir, quick, startPeer, type Teardown } from './support.js'
@@ -60,12 +61,12 @@ async function refusedVerbs(link: Link, role: LinkRole): Promise<string[]> {
     const error = await link.call(verb, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
     return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === verb && error.detail.role === role
   }
-  const verbs = Object.keys(permissions)
+  const verbs = [...methods.keys()]
   const answers = await Promise.all(verbs.map(isRefused))
   return verbs.filter((_verb, at) => answers[at])
 }
 
-const beyond = (role: LinkRole): string[] => Object.keys(permissions).filter((verb) => permissions[verb]?.[role] === undefined)
+const beyond = (role: LinkRole): string[] => [...methods.keys()].filter((verb) => methods.get(verb)?.scopes[role] === undefined)
 
 t.test('over a raw link every certificate reaches the verbs of its row, and no other, at every manager and worker', async (t) => {
   const leader = await startPeer(t, { name: 'm1' })
@@ -169,7 +170,7 @@ t.test('a listener with a stolen worker key never receives a join token', async 
     heard.push(said[0])
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
   }
-  const handlers = new Map<string, () => Promise<unknown>>(Object.keys(permissions).map((verb) => [verb, ear]))
+  const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((verb) => [verb, ear]))
   handlers.set('join.managers', async () => [manager.address])
   const host = { node: thiefId, credentials, admit: () => undefined, handlers, onRaftFrame: () => undefined }
   const trap = await LinkPool.listen(host, { clock: systemClock, random: systemRandom, listen: '127.0.0.1:0' })

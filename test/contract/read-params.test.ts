@@ -1,5 +1,5 @@
 import t from 'tap'
-import { entriesMax, readParams } from '../../lib/contract/control.js'
+import { entriesMax, readParams } from '../../lib/contract/read-params.js'
 
 const withVariables = (count: number): unknown => ({
   spec: {

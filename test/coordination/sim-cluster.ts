@@ -1,4 +1,5 @@
 // The real coordinators, verbs, lease keeper and store in virtual time. Raft is reduced to one log and a changing leader.
+
 import { setImmediate } from 'node:timers/promises'
 import { whenAborted } from '../../lib/base/abort.js'
 import type { Clock } from '../../lib/base/clock.js'
@@ -7,11 +8,11 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../lib/base/random.js'
 import type { CallHead } from '../../lib/contract/call.js'
-import { type ControlCaller, readParams } from '../../lib/contract/control.js'
-import type { LeaseVerbs } from '../../lib/contract/lease-verbs.js'
-import type { Grant } from '../../lib/contract/leases.js'
+import type { ControlCaller } from '../../lib/contract/control.js'
+import type { Grant, leaseVerbs } from '../../lib/contract/leases.js'
+import { readParams } from '../../lib/contract/read-params.js'
 import { Coordinator } from '../../lib/coordination/index.js'
-import { leaseVerbs } from '../../lib/manager/control/lease-verbs.js'
+import { leaseHandlers } from '../../lib/manager/control/lease-verbs.js'
 import { writerOf } from '../../lib/manager/control/writer.js'
 import { LeaseKeeper } from '../../lib/manager/leases/lease-keeper.js'
 import type { Store } from '../../lib/store/store.js'
@@ -23,7 +24,7 @@ const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'lea
 
 interface Leader {
   readonly keeper: LeaseKeeper
-  readonly verbs: ReturnType<typeof leaseVerbs>
+  readonly verbs: ReturnType<typeof leaseHandlers>
 }
 
 export class SimCluster {
@@ -67,7 +68,7 @@ export class SimCluster {
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const keeper = new LeaseKeeper({ store, clock, confirm, dial })
     keeper.start()
-    const verbs = leaseVerbs({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store as Store))
+    const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store as Store))
     this.leader = { keeper, verbs }
     return this.leader
   }
@@ -189,12 +190,15 @@ export class SimProcess {
     return this.network === 'up' || this.network === 'nat'
   }
 
-  #call(verb: keyof LeaseVerbs, params: unknown, head: CallHead): Promise<unknown> {
+  #call(verb: Exclude<keyof typeof leaseVerbs, 'lease'>, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
     const cancel = this.clock.after(this.answerMs, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
-      const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, head)
+      const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, {
+        ...head,
+        principal: { role: 'worker', node: head.by },
+      })
       await Promise.allSettled([answer])
       if (!this.#isConnected || random() < lossRate) return
       await pause(this.clock, stepMs + random() * lossRate * 2_000)

@@ -1,17 +1,15 @@
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import type { ControlCaller, ControlStreams } from '../../lib/contract/control.js'
+import type { ControlCaller, Params, Result } from '../../lib/contract/control.js'
 import { OwnCaller, type OwnManager } from '../../lib/peer/local-caller.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
-
-type Watch = ControlStreams['watch']
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
 function source(name: string, asked: string[], version: number): ControlCaller {
   return {
-    async *stream(_verb: 'watch', params: Watch[0], signal: AbortSignal): AsyncGenerator<Watch[1]> {
+    async *stream(_verb: 'watch', params: Params<'watch'>, signal: AbortSignal): AsyncGenerator<Result<'watch'>> {
       asked.push(`${name} from ${params.since ?? 'now'}`)
       yield { type: 'mark', version }
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))

@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { Turnstile } from '../../base/turnstile.js'
 import { busyPauseMs, type CallHead } from '../../contract/call.js'
-import type { ControlCaller, ControlVerbs, Verb } from '../../contract/control.js'
+import { type ControlCaller, type Params, type Result, traitsOf, type Verb } from '../../contract/control.js'
 
 /** More would add no throughput, and each turn of the event loop would take longer. A link takes 1,024 calls and streams. */
 const atOnce = 900
@@ -29,15 +29,15 @@ export class CallQueue implements ControlCaller {
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
-  call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
-    if (!verb.startsWith('kv.') && !verb.startsWith('machines.')) return this.#caller.call(verb, params, head)
+  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    if (!traitsOf(verb).isQueued) return this.#caller.call(verb, params, head)
     if (this.#turnstile.hasRoom) return this.#turnstile.pass(() => this.#caller.call(verb, params, head))
     if (this.#turnstile.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
     return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(verb, `${waitingMax} calls of this process wait`)))
   }
 
   /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
-  #callLater<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  #callLater<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const [clock, { deadlineMs, signal }] = [this.#clock, head]
     const endMs = clock.now() + deadlineMs
     return new Promise((resolve, reject) => {

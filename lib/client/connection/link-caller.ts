@@ -5,24 +5,21 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../base/retry.js'
+import { methodOf } from '../../contract/authorize.js'
 import type { CallHead } from '../../contract/call.js'
 import { busyPauseMs } from '../../contract/call.js'
-import type { ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../contract/control.js'
-import { channelOf, readVerbs, unknownOutcome } from '../../contract/control.js'
-import type { LogLine, LogRequest } from '../../contract/logs.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../contract/control.js'
+import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope.js'
+import type { Principal } from '../../contract/principal.js'
 import type { Link } from '../../overlay/transport/index.js'
-import { LogPosition } from './log-position.js'
-
-/** The wire format of the parameters of `control.<verb>`. */
-export interface ControlEnvelope {
-  readonly params: unknown
-  readonly requestId: string
-  readonly deadlineMs: number
-  /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
-  readonly forwarded: boolean
-  /** See `CallHead.by`. Trusted only if the sender is a manager. */
-  readonly by?: string
-}
 
 /** Chooses the manager that receives calls. */
 export interface LinkChoice {
@@ -66,24 +63,23 @@ export class LinkCaller implements ControlCaller {
     return this.#world.stopping
   }
 
-  async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const { clock, random, stopping, choice } = this.#world
     const beginMs = clock.now()
     const endMs = beginMs + head.deadlineMs
-    const writes = !readVerbs.has(verb)
+    const writes = traitsOf(verb).effect === 'write'
     let lost: unknown
     let link: Link | undefined
-    const attempt = async (): Promise<ControlVerbs[V][1]> => {
+    const attempt = async (): Promise<Result<V>> => {
       link = undefined
       // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
-      const { requestId, by } = head
-      const envelope = { params, requestId, deadlineMs: leftMs, forwarded: false, ...(by !== undefined && { by }) }
+      const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
-      return (await this.#ask(link, verb, envelope, o)) as ControlVerbs[V][1]
+      return (await this.#ask(link, verb, envelope, o)) as Result<V>
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
@@ -120,12 +116,7 @@ export class LinkCaller implements ControlCaller {
    * Calls the manager, but abandons the call if a better manager is found. A manager without a leader could use up the deadline.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
    */
-  async #ask(
-    link: Link,
-    verb: Verb,
-    envelope: ControlEnvelope,
-    o: { deadlineMs: number; signal?: AbortSignal },
-  ): Promise<unknown> {
+  async #ask(link: Link, verb: Verb, envelope: object, o: { deadlineMs: number; signal?: AbortSignal }): Promise<unknown> {
     const { clock, choice } = this.#world
     const elsewhere = this.#cancellers.lend(o.signal)
     const cancel = clock.every(lookEveryMs, () => {
@@ -133,7 +124,7 @@ export class LinkCaller implements ControlCaller {
     })
     try {
       const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(verb) }
-      return await link.call(`control.${verb}`, envelope, options)
+      return await link.call(methodOf(verb), envelope, options)
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
       const { node } = link.identity
@@ -164,28 +155,25 @@ export class LinkCaller implements ControlCaller {
 
   async *stream<V extends StreamVerb>(
     verb: V,
-    params: ControlStreams[V][0],
+    params: Params<V>,
     signal: AbortSignal | undefined,
-  ): AsyncGenerator<ControlStreams[V][1]> {
-    const following = verb === 'logs' && (params as LogRequest).follow ? new LogPosition(params as LogRequest) : undefined
-    const goesOn = verb === 'watch' || following !== undefined
-    let since = 'since' in params ? params.since : undefined
+    principal?: Principal,
+  ): AsyncGenerator<Result<V>> {
+    const cursor = traitsOf(verb).cursor?.(params)
+    const goesOn = cursor !== undefined
     for (let attempt = 0; ; attempt++) {
       if (signal?.aborted) return
       let link: Link | undefined
       try {
         link = await this.#world.choice.link(10_000, signal)
-        const from = following?.request() ?? (verb === 'watch' && since !== undefined ? { ...params, since } : params)
-        for await (const item of link.stream(`control.${verb}`, { params: from }, { ...(signal && { signal }) })) {
+        const envelope = streamEnvelope(cursor?.request() ?? params, principal, 'direct')
+        for await (const item of link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })) {
           attempt = 0
-          if (following?.isNew(item as LogLine) === false) continue
-          yield item as ControlStreams[V][1]
-          if (verb === 'watch') since = (item as ControlStreams['watch'][1]).version
+          if (cursor?.isNew(item) ?? true) yield item as Result<V>
         }
         return
       } catch (error) {
         if (signal?.aborted || (goesOn && this.#world.stopping.aborted)) return
-        // Watches and followed logs resume on another manager. Other streams are a single answer and cannot be resumed.
         if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
         // If the stream ended but the link is up, the manager has lost the leader and its data may be stale.
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)

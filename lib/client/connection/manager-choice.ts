@@ -1,9 +1,10 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Random } from '../../base/random.js'
+import { methodOf } from '../../contract/authorize.js'
+import { callEnvelope } from '../../contract/envelope.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Status } from '../../contract/status.js'
 import type { Link, LinkPool } from '../../overlay/transport/index.js'
-import type { ControlEnvelope } from './link-caller.js'
 
 const dialMs = 2_000
 /** A manager that does not report its status within this time is treated as having no leader. */
@@ -80,11 +81,11 @@ export class ManagerChoice {
 
 /** True if this manager can get writes committed. A leader without a majority does not count, as it will soon step down. */
 async function knowsLeader(link: Link): Promise<boolean> {
-  const envelope: ControlEnvelope = { params: {}, requestId: 'status', deadlineMs: answerMs, forwarded: false }
+  const envelope = callEnvelope({}, { requestId: 'status', deadlineMs: answerMs }, 'direct')
   // The session channel overtakes ordinary calls. A large call that takes seconds to send must not make this probe fail.
   const o = { deadlineMs: answerMs, channel: 'session' } as const
   try {
-    const { leader, node, quorum } = (await link.call('control.status', envelope, o)) as Status
+    const { leader, node, quorum } = (await link.call(methodOf('status'), envelope, o)) as Status
     return typeof leader === 'string' && (leader !== node || quorum.reachable > quorum.voters / 2)
   } catch {
     return false

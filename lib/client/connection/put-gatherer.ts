@@ -2,9 +2,16 @@ import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { CallHead } from '../../contract/call.js'
-import type { ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../contract/control.js'
-import { unknownOutcome } from '../../contract/control.js'
-import { type GatheredPut, gatheredPutsMax } from '../../contract/state-verbs.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../contract/control.js'
+import { gatheredPutsMax } from '../../contract/kv.js'
 import { isInconclusive } from './link-caller.js'
 
 /** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. */
@@ -13,6 +20,9 @@ const putBytesMax = 1024
 const underWayMax = 4 * gatheredPutsMax
 /** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
 const askEveryMs = 60_000
+
+/** The request id, the key and the value. */
+type GatheredPut = Params<'kv.puts'>['puts'][number]
 
 interface Waiting {
   readonly put: GatheredPut
@@ -39,10 +49,11 @@ export class PutGatherer implements ControlCaller {
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
-  call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
-    const put = verb === 'kv.put' ? plainPut(params as ControlVerbs['kv.put'][0], head) : undefined
+  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const traits = traitsOf(verb)
+    const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.deadlineMs === head.deadlineMs) {
-      if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<ControlVerbs[V][1]>
+      if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<Result<V>>
       this.#askIfDue(head)
     }
     this.#flush()
@@ -53,11 +64,7 @@ export class PutGatherer implements ControlCaller {
     return this.#caller.call(verb, params, head)
   }
 
-  stream<V extends StreamVerb>(
-    verb: V,
-    params: ControlStreams[V][0],
-    signal: AbortSignal | undefined,
-  ): AsyncIterable<ControlStreams[V][1]> {
+  stream<V extends StreamVerb>(verb: V, params: Params<V>, signal: AbortSignal | undefined): AsyncIterable<Result<V>> {
     return this.#caller.stream(verb, params, signal)
   }
 
@@ -122,7 +129,7 @@ export class PutGatherer implements ControlCaller {
 }
 
 /** Undefined for a put that is large, has a condition, or can be aborted. */
-function plainPut({ key, value, ifVersion }: ControlVerbs['kv.put'][0], head: CallHead): GatheredPut | undefined {
+function plainPut({ key, value, ifVersion }: Params<'kv.put'>, head: CallHead): GatheredPut | undefined {
   const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
   return isPlain && key.length + value.length <= putBytesMax ? [head.requestId, key, value] : undefined
 }

@@ -1,12 +1,13 @@
 /** `kv.watch`: the general watch, narrowed to a prefix, with a report when the stream goes silent. */
+
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
-import type { ControlCaller, ControlStreams } from '../../contract/control.js'
+import type { ControlCaller, Params } from '../../contract/control.js'
 import type { KeyChange } from '../../contract/kv.js'
 import type { Change, KeyObject } from '../../contract/watch.js'
 
-type Params = ControlStreams['watch'][0]
+type Watch = Params<'watch'>
 
 /** Managers send a mark every 10 s. The rest allows for a slow link. */
 const silenceMs = 15_000
@@ -14,7 +15,7 @@ const silenceMs = 15_000
 export async function* watchKeys(
   caller: ControlCaller,
   clock: Clock,
-  params: Params,
+  params: Watch,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<KeyChange> {
   const left = new AbortController()
@@ -38,10 +39,10 @@ export async function* watchKeys(
 /** Managers before release 0.3.0 refuse `prefix`. They are asked for all keys, which are then filtered here. */
 async function* changesOf(
   caller: ControlCaller,
-  { prefix = '', ...rest }: Params,
+  { prefix = '', ...rest }: Watch,
   signal: AbortSignal,
 ): AsyncGenerator<KeyChange, void> {
-  let reached: Params = rest
+  let reached: Watch = rest
   for (const filter of [{ prefix }, {}]) {
     try {
       for await (const change of caller.stream('watch', { ...reached, ...filter }, signal)) {

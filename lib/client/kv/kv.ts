@@ -9,10 +9,11 @@ import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { CallHead } from '../../contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../contract/call-options.js'
-import { type ControlCaller, type ControlVerbs, readParams, readStreamParams, type Verb } from '../../contract/control.js'
+import type { ControlCaller, Params, Result, Verb } from '../../contract/control.js'
 import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from '../../contract/kv.js'
+import { ttlSchema, ttlWords } from '../../contract/kv.js'
 import type { Version } from '../../contract/objects.js'
-import { ttlSchema, ttlWords, type WireWrite } from '../../contract/state-verbs.js'
+import { readParams } from '../../contract/read-params.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
@@ -20,7 +21,8 @@ import { watchKeys } from './kv-watch.js'
 
 /** Resolves with the lease that ends with this peer or client. */
 export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string; readonly signal: AbortSignal }>
-type Page = ControlVerbs['kv.list'][1]
+type WireWrite = Params<'kv.transaction'>['writes'][number]
+type Page = Result<'kv.list'>
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
@@ -32,7 +34,7 @@ export function kvOver(
   logger: Pick<Logger, 'warn'> = silentLogger,
 ): KV {
   const ephemeralKeys = new EphemeralKeys(logger)
-  const call = async <V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead) =>
+  const call = async <V extends Verb>(verb: V, params: Params<V>, head: CallHead) =>
     await caller.call(verb, readParams(verb, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
     const params = readParams('kv.transaction', {
@@ -86,11 +88,7 @@ export function kvOver(
       warnings.bareNumber('kv.watch', o, 'since')
       refuseUnknown('kv.watch', o, ['since', 'signal'], sharedOptions)
       if (typeof prefix !== 'string') throw invalidOption('prefix', "kv.watch: expected a prefix, or '' for all keys", undefined)
-      const params = readStreamParams(
-        'watch',
-        { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) },
-        'kv.watch',
-      )
+      const params = readParams('watch', { kinds: ['kv'], prefix, ...(o?.since !== undefined && { since: o.since }) }, 'kv.watch')
       return watchKeys(caller, clock, params, o?.signal)
     },
     onLost: (listener) => ephemeralKeys.onLost(listener),
@@ -124,7 +122,7 @@ function keyList(read: (after: string | undefined) => Promise<Page>): KeyList {
 }
 
 /** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
-function checkPutWithLifetime({ key, value, ifVersion }: ControlVerbs['kv.put'][0], ttlMs: unknown, ephemeral: unknown): void {
+function checkPutWithLifetime({ key, value, ifVersion }: Params<'kv.put'>, ttlMs: unknown, ephemeral: unknown): void {
   if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `kv.put: ttlMs: ${ttlWords}`, ttlMs)
   if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'kv.put: ephemeral: expected true or false', ephemeral)
   // A condition repeats the key.

@@ -1,5 +1,6 @@
 /** Requests that the leader passes on to the node of a running task: exec and stats. */
 import * as v from 'valibot'
+import type { Checked } from '../define.js'
 
 /** Input and output travel in pieces of at most this size, so that they do not hold up a link. */
 export const pieceBytesMax = 64 * 1024
@@ -20,7 +21,7 @@ const command = v.pipe(v.array(v.pipe(v.string(), v.excludes('\0'))), v.nonEmpty
 const amount = v.pipe(v.number(), v.finite())
 
 export const taskRequestSchema = v.variant('type', [
-  v.object({ type: v.literal('exec'), id, command, terminal: v.optional(size), hasInput: v.boolean() }),
+  v.object({ type: v.literal('exec'), id, command, terminal: v.exactOptional(size), hasInput: v.boolean() }),
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),
@@ -45,7 +46,7 @@ export const taskAnswerSchema = v.variant('type', [
   }),
 ])
 
-export type TaskRequest = v.InferOutput<typeof taskRequestSchema>
+export type TaskRequest = Checked<v.InferOutput<typeof taskRequestSchema>>
 
 export type TaskAnswer = v.InferOutput<typeof taskAnswerSchema>
 

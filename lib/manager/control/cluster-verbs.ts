@@ -1,24 +1,27 @@
 /** The verbs about the cluster itself: status, join tokens and the certificate authority. */
-import type { Verb } from '../../contract/control.js'
+import type { authorityVerbs } from '../../contract/authority.js'
+import type { statusVerbs } from '../../contract/status.js'
+import type { Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-type ClusterVerb = 'status' | 'invite' | Extract<Verb, `tokens.${string}` | `ca.${string}`>
-
-export function clusterVerbs(world: ControlWorld, { once }: Writer): Handlers<ClusterVerb> {
+export function clusterHandlers(
+  world: ControlWorld,
+  { once }: Writer,
+): Handlers<keyof typeof statusVerbs | keyof typeof authorityVerbs> {
   return {
     status: async () => world.status(),
     invite: async ({ role }) => world.invite(role),
-    'tokens.rotate': async ({ role }, head) => {
-      await once(head, () => world.rotateToken(role, head.requestId))
+    'tokens.rotate': async ({ role }, context) => {
+      await once(context, () => world.rotateToken(role, context.requestId))
       return world.invite(role)
     },
     'ca.show': async () => {
       const routes = world.routeCertificates()
       return { ...world.authority(), ...(routes.length > 0 && { routes }) }
     },
-    'ca.rotate': async (_, head) => {
-      await once(head, () => world.rotateRoot(head.requestId))
+    'ca.rotate': async (_, context) => {
+      await once(context, () => world.rotateRoot(context.requestId))
       return world.authority()
     },
   }

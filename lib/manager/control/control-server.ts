@@ -5,17 +5,23 @@ import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import type { CallHead } from '../../contract/call.js'
 import { busyPauseMs } from '../../contract/call.js'
-import type { ControlCaller, ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../contract/control.js'
-import { maybeStaleVerbs, readVerbs, unknownOutcome } from '../../contract/control.js'
+import type { AnyVerb } from '../../contract/control.js'
+import {
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  unknownOutcome,
+  type Verb,
+} from '../../contract/control.js'
+import type { Principal } from '../../contract/principal.js'
 import type { Status } from '../../contract/status.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
-import { backup } from './backup.js'
-import { logs } from './log-verbs.js'
-import { accessTask } from './task-access.js'
-import { verbTable } from './verbs.js'
-import { watch, watchWhileLed } from './watch.js'
+import type { CallContext, Handlers, StreamContext } from './handlers.js'
+import { handlerTable } from './verbs.js'
+import { whileLed } from './while-led.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers } from './writer.js'
 
 /** The longest wait between two attempts of a call after the leader was lost. */
 const retryMs = 100
@@ -24,13 +30,13 @@ const retryMs = 100
 const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { leader: undefined })
 
 /**
- * Routes control verbs. The leader executes them (see `verbs.ts`), and a follower forwards them to the leader. Without quorum,
- * reads are answered from the local tables and marked stale. Writes then fail with ERR_SKEIN_NO_QUORUM after a few election
- * timeouts.
+ * Routes the calls that have passed the gate, according to their declarations. The leader runs the handler, and a follower
+ * forwards to the leader. Without a quorum, some reads are answered from the local tables and marked stale. Other calls then
+ * fail with ERR_SKEIN_NO_QUORUM after a few election timeouts.
  */
 export class ControlServer implements ControlCaller {
   readonly #world: ControlWorld
-  readonly #verbs: Handlers<Verb>
+  readonly #handlers: Handlers<AnyVerb>
   readonly #cancellers = new Cancellers()
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
@@ -38,19 +44,19 @@ export class ControlServer implements ControlCaller {
   constructor(world: ControlWorld) {
     this.#world = world
     this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, () => world.leaderNode() !== undefined)
-    this.#verbs = verbTable(world)
+    this.#handlers = handlerTable(world)
   }
 
-  /** The entry point for operators, clients and this process. */
-  async call<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
-    if (verb === 'status') return this.#world.status() as ControlVerbs[V][1]
-    if (wantsStale(params) && !this.#world.isStopped()) return this.#stale(verb, params)
+  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const { stale } = traitsOf(verb)
+    const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#world.isStopped()
+    if (stale === 'always' || wantsOwn) return await this.#handle(verb, params, head)
     try {
       return await this.#callLeader(verb, params, head)
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#world.clock, busyPauseMs)
-      if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || !maybeStaleVerbs.has(verb)) throw error
-      return await this.#stale(verb, params).catch((absent: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || stale !== 'marked') throw error
+      return await this.#stale(verb, params, head).catch((absent: unknown) => {
         // An error carries no mark, and the object may exist in entries that this manager lacks.
         throw isSkeinError(absent, 'ERR_SKEIN_NOT_FOUND') ? error : absent
       })
@@ -58,7 +64,7 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
-  #callLeader<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  #callLeader<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const { clock, leaderWaitMs } = this.#world
     const endMs = clock.now() + head.deadlineMs
     let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
@@ -88,7 +94,7 @@ export class ControlServer implements ControlCaller {
     })
   }
 
-  #route<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  #route<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     if (this.#world.leading()) return this.carryOut(verb, params, head)
     const leader = this.#world.leaderNode()
     if (leader === undefined || leader === this.#world.node) throw noLeader
@@ -108,7 +114,7 @@ export class ControlServer implements ControlCaller {
    * with the same request id.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
-  async #ask<V extends Verb>(leader: string, verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
+  async #ask<V extends Verb>(leader: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const { clock, forward, leaderNode } = this.#world
     const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {
@@ -127,16 +133,23 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  async carryOut<V extends Verb>(verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]> {
-    if (verb === 'status') return this.#world.status() as ControlVerbs[V][1]
+  async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    if (traitsOf(verb).stale === 'always') return await this.#handle(verb, params, head)
     if (!this.#world.leading()) {
       const leader = this.#world.leaderNode()
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager does not lead; ask ${leader ?? 'again later'}`, { leader })
     }
-    if (readVerbs.has(verb)) await this.#world.linearizable(Math.min(head.deadlineMs, this.#world.leaderWaitMs))
-    else this.#refuseWithoutQuorum(verb)
-    if (verb.endsWith('.list')) await this.#listTurn()
-    return await this.#verbs[verb](params, head)
+    const traits = traitsOf(verb)
+    if (traits.effect === 'read') {
+      await this.#world.linearizable(Math.min(head.deadlineMs, this.#world.leaderWaitMs))
+      if (traits.isList) await this.#listTurn()
+    } else this.#refuseWithoutQuorum(verb)
+    return await this.#handle(verb, params, head)
+  }
+
+  #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    const handler = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
+    return handler(params, { ...head, principal: head.principal ?? { role: 'manager', node: head.by } })
   }
 
   /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
@@ -147,45 +160,36 @@ export class ControlServer implements ControlCaller {
 
   stream<V extends StreamVerb>(
     verb: V,
-    params: ControlStreams[V][0],
+    params: Params<V>,
     signal: AbortSignal | undefined,
-  ): AsyncIterable<ControlStreams[V][1]> {
-    if (verb === 'watch' || verb === 'backup') return this.carryOutStream(verb, params, signal)
-    const leader = this.#world.leaderNode()
-    if (!this.#world.leading() && leader !== undefined && leader !== this.#world.node) {
-      return this.#world.forwardStream(leader, verb, params, signal)
-    }
-    return this.carryOutStream(verb, params, signal)
+    principal?: Principal,
+  ): AsyncIterable<Result<V>> {
+    const { leading, leaderNode, node } = this.#world
+    const leader = traitsOf(verb).servedBy === 'leader' && !leading() ? leaderNode() : undefined
+    if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, principal)
+    return this.#world.forwardStream(leader, verb, params, signal, principal)
   }
 
-  /** Like `stream`, for remote callers that can switch managers. A watch ends after a few elections without a leader. */
+  /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
   streamWhileLed<V extends StreamVerb>(
     verb: V,
-    params: ControlStreams[V][0],
-    signal: AbortSignal,
-  ): AsyncIterable<ControlStreams[V][1]> {
-    if (verb !== 'watch') return this.stream(verb, params, signal)
-    return watchWhileLed(this.#world, this.#absence, params as ControlStreams['watch'][0], signal) as AsyncIterable<
-      ControlStreams[V][1]
-    >
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    principal?: Principal,
+  ): AsyncIterable<Result<V>> {
+    const { servedBy, cursor } = traitsOf(verb)
+    if (servedBy === 'leader' || cursor === undefined) return this.stream(verb, params, signal, principal)
+    return whileLed(this.#absence, signal, (led) => this.carryOutStream(verb, params, led, principal))
   }
 
   carryOutStream<V extends StreamVerb>(
     verb: V,
-    params: ControlStreams[V][0],
+    params: Params<V>,
     signal: AbortSignal | undefined,
-  ): AsyncIterable<ControlStreams[V][1]> {
-    if (verb === 'watch')
-      return watch(this.#world, params as ControlStreams['watch'][0], signal) as AsyncIterable<ControlStreams[V][1]>
-    if (verb === 'lease')
-      return this.#world.leaseKeeper().follow((params as ControlStreams['lease'][0]).lease, signal) as AsyncIterable<
-        ControlStreams[V][1]
-      >
-    if (verb === 'backup')
-      return backup(this.#world, params as ControlStreams['backup'][0], signal) as AsyncIterable<ControlStreams[V][1]>
-    if (verb === 'tasks.exec' || verb === 'tasks.stats')
-      return accessTask(this.#world, params as ControlStreams['tasks.exec'][0], signal) as AsyncIterable<ControlStreams[V][1]>
-    return logs(this.#world, params as ControlStreams['logs'][0], signal) as AsyncIterable<ControlStreams[V][1]>
+    principal?: Principal,
+  ): AsyncIterable<Result<V>> {
+    const handler = this.#handlers[verb] as (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
+    return handler(params, { signal, principal: principal ?? { role: 'manager' } })
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
@@ -203,20 +207,16 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Answers from this manager's own tables and marks the answer as stale. */
-  async #stale<V extends Verb>(verb: V, params: ControlVerbs[V][0]): Promise<ControlVerbs[V][1]> {
-    const answer = await this.#verbs[verb](params, { requestId: 'stale', deadlineMs: this.#world.leaderWaitMs })
-    return (verb === 'kv.get' ? answer : { ...(answer as object), stale: true }) as ControlVerbs[V][1]
+  async #stale<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+    // The wait for a leader may have used up the caller's deadline.
+    const answer = await this.#handle(verb, params, { ...head, deadlineMs: this.#world.leaderWaitMs })
+    return { ...(answer as object), stale: true } as Result<V>
   }
-}
-
-/** The caller asked for this manager's own answer, however old. */
-function wantsStale(params: object): boolean {
-  return 'stale' in params && params.stale === true
 }
 
 /** True if an attempt left the outcome of a write unknown. Always false for a read. */
 function isOpen(verb: Verb, lastError: unknown): boolean {
-  return !readVerbs.has(verb) && retryClassOf(lastError) === 'unknown'
+  return traitsOf(verb).effect === 'write' && retryClassOf(lastError) === 'unknown'
 }
 
 function outcomeUnknown(verb: Verb, { requestId }: CallHead, cause: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {

@@ -1,10 +1,10 @@
 /** The verb that reads the cluster's history. */
-import type { ClusterEvent } from '../../contract/events.js'
+import type { ClusterEvent, eventVerbs } from '../../contract/events.js'
 import type { StoredEvent } from '../../model/event.js'
 import type { View } from '../../store/view.js'
-import type { Handlers } from './writer.js'
+import type { Handlers } from './handlers.js'
 
-export function eventVerbs(view: () => View): Handlers<'events.list'> {
+export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerbs> {
   return {
     'events.list': async ({ after, sinceMs, restrictedTo }) => {
       const { events } = view()

@@ -1,19 +1,19 @@
 /** The verbs that ask the nodes' proxies. They write nothing to the log. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { HttpVerbs } from '../../contract/routes.js'
+import type { routeVerbs } from '../../contract/routes.js'
 import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
 import { targetOf } from '../../model/url-target.js'
 import { resolveService } from '../../store/index.js'
 import { certificateWorld } from '../http/certificates.js'
-import { taskVerbs } from './task-verbs.js'
+import type { Handlers } from './handlers.js'
+import { taskHandlers } from './task-verbs.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers } from './writer.js'
 
-export function httpVerbs(world: ControlWorld): Handlers<keyof HttpVerbs> {
+export function httpHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
   const { store, proxies, acmeFailure } = world
-  const tasks = taskVerbs(() => store.view(), world)
+  const tasks = taskHandlers(() => store.view(), world)
   return {
     'routes.hold': async ({ ref, forMs }) => {
       const { id, spec, specVersion } = resolveService(store.view(), ref)
@@ -25,9 +25,9 @@ export function httpVerbs(world: ControlWorld): Handlers<keyof HttpVerbs> {
       const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
     },
-    'routes.why': async ({ url, addresses }) => {
+    'routes.why': async ({ url, addresses }, context) => {
       const { walkUrl } = await import('../http/walk-url.js')
-      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) })).text
+      const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl({ ...certificateWorld(world), proxies, acmeFailure, explain }, targetOf(url), addresses)
       const broken = steps.find(({ state }) => state === 'broken')
       return { url, steps, ...(broken && { broken }) }

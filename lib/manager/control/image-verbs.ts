@@ -2,26 +2,23 @@
 
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
-import type { ImageVerbs } from '../../contract/image-control.js'
+import type { imageVerbs } from '../../contract/images.js'
 import { parseImage, parseRegistry, pullingWords } from '../../model/image.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Node } from '../../model/node.js'
 import { rank, type Task } from '../../model/task.js'
 import { invalid } from '../../model/validate.js'
 import type { View } from '../../store/view.js'
-import { checkHosts } from '../engines/check-hosts.js'
 import { checkLogin } from '../engines/check-login.js'
 import type { Engines } from '../engines/engines.js'
 import { credentialsFor, resolveImage } from '../engines/pin-image.js'
 import { imageVolumeWarning } from '../volumes/foresee.js'
+import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export function imageVerbs(
-  world: ControlWorld,
-  { submit, once }: Writer,
-): Handlers<Exclude<keyof ImageVerbs, `volumes.${string}`>> {
+export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
   const { engines, store } = world
   return {
     'images.pin': async ({ spec, explain }, { deadlineMs }) => {
@@ -33,10 +30,10 @@ export function imageVerbs(
       if (tasksAwaiting(store.view(), ref, image).length === 0) return null
       return credentialsFor(world, parseImage(image).registry) ?? null
     },
-    'images.progress': async ({ ref, image, words }, head) => {
+    'images.progress': async ({ ref, image, words }, context) => {
       const tasks = tasksAwaiting(store.view(), ref, image).map(({ handle }) => handle)
       if (tasks.length > 0)
-        await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], head)
+        await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], context)
       return null
     },
     'builds.start': async ({ node: asked, settings, registries }, { requestId, deadlineMs }) => {
@@ -53,24 +50,23 @@ export function imageVerbs(
       await engines.ask(node.id, 'startBuild', { build, settings, push, logins: Object.fromEntries(logins) }, deadlineMs)
       return { build, node: node.id, nodeName: node.name }
     },
-    'builds.feed': ({ node, ...params }, head) => engines.ask(node, 'feedBuild', params, head.deadlineMs, head.signal),
-    'builds.read': ({ node, ...params }, head) => engines.ask(node, 'readBuild', params, head.deadlineMs, head.signal),
-    'builds.end': ({ node, ...params }, head) => engines.ask(node, 'endBuild', params, head.deadlineMs),
-    'hosts.check': ({ ref }, head) => checkHosts(world, ref, head),
-    'registries.login': async ({ registry, ...credentials }, head) => {
+    'builds.feed': ({ node, ...params }, context) => engines.ask(node, 'feedBuild', params, context.deadlineMs, context.signal),
+    'builds.read': ({ node, ...params }, context) => engines.ask(node, 'readBuild', params, context.deadlineMs, context.signal),
+    'builds.end': ({ node, ...params }, context) => engines.ask(node, 'endBuild', params, context.deadlineMs),
+    'registries.login': async ({ registry, ...credentials }, context) => {
       const id = parseRegistry(registry)
       const { username, password } = credentials
-      const refusal = await checkLogin(engines, id, credentials, head.deadlineMs)
+      const refusal = await checkLogin(engines, id, credentials, context.deadlineMs)
       if (refusal?.type === 'denied') {
         const words = `${id} refuses the login of ${username} (${refusal.why}); check the user name and the password`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login' })
       }
-      await submit([{ op: 'registry.login', id, username, sealed: world.sealSecret(id, toBytes(password)) }], head)
+      await submit([{ op: 'registry.login', id, username, sealed: world.sealSecret(id, toBytes(password)) }], context)
       const updatedAt = new Date(store.view().registry(id)?.updatedAtMs ?? world.clock.wallMs())
       return { registry: id, username, updatedAt, ...(refusal && { unchecked: refusal.why }) }
     },
-    'registries.logout': ({ registry }, head) =>
-      once(head, () => submit([{ op: 'registry.logout', id: parseRegistry(registry) }], head)),
+    'registries.logout': ({ registry }, context) =>
+      once(context, () => submit([{ op: 'registry.logout', id: parseRegistry(registry) }], context)),
     'registries.list': async () => {
       const logins = [...store.view().registries()]
       const items = logins.map(({ id, username, updatedAtMs }) => ({ registry: id, username, updatedAt: new Date(updatedAtMs) }))

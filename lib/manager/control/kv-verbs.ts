@@ -2,16 +2,18 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
-import type { CallHead } from '../../contract/call.js'
 import { invalidOption } from '../../contract/call-options.js'
-import { type ControlVerbs, unknownOutcome, type Verb } from '../../contract/control.js'
-import type { WireWrite } from '../../contract/state-verbs.js'
+import { type Params, type Result, unknownOutcome } from '../../contract/control.js'
+import type { kvVerbs } from '../../contract/kv.js'
 import type { Op } from '../../store/command.js'
 import type { Store } from '../../store/store.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { ownCopy, pageOf, presentKey } from './present.js'
-import type { Handlers, Writer } from './writer.js'
+import { submissionOf, unnamed, type Writer } from './writer.js'
 
-export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb, `kv.${string}`>> {
+export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
+  // Writes of keys make no events, so the log needs no name.
+  const submit: Writer['submit'] = (ops, context) => writer.submit(ops, unnamed(context))
   return {
     'kv.get': async ({ key }) => {
       const found = store.view().key(key)
@@ -26,24 +28,28 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
         ...(expiresAtMs !== undefined && { expiresAt: new Date(store.time.onWallClock(expiresAtMs)) }),
       }
     },
-    'kv.transaction': async ({ checks, writes }, head) =>
-      await submit([...checks.map((check): Op => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], head),
-    'kv.increment': async (params, head) => {
-      const { result } = await store.submit([{ op: 'kv.increment', ...params }], { ...head, by: head.by ?? 'client' })
+    'kv.transaction': async ({ checks, writes }, context) =>
+      await submit([...checks.map((check): Op => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
+    'kv.increment': async (params, context) => {
+      const { result } = await store.submit([{ op: 'kv.increment', ...params }], submissionOf(unnamed(context)))
       if (result !== undefined) return result
-      throw invalidOption('requestId', 'kv.increment: this requestId belongs to a different call; use a new id', head.requestId)
+      throw invalidOption(
+        'requestId',
+        'kv.increment: this requestId belongs to a different call; use a new id',
+        context.requestId,
+      )
     },
-    'kv.put': (params, head) => submit([{ op: 'kv.put', ...params }], head),
-    'kv.puts': async ({ puts }, head) => {
+    'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
+    'kv.puts': async ({ puts }, context) => {
       // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
-      const { signal: _, ...shared } = head
+      const { signal: _, ...shared } = context
       const submitted = puts.map(([requestId, key, value]) => submit([{ op: 'kv.put', key, value }], { ...shared, requestId }))
-      return answersOf(await Promise.allSettled(submitted), head)
+      return answersOf(await Promise.allSettled(submitted), context)
     },
-    'kv.delete': async ({ key, ifVersion }, head) => {
+    'kv.delete': async ({ key, ifVersion }, context) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
       const condition: readonly Op[] = ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
-      await submit([...condition, { op: 'kv.delete', key }], head)
+      await submit([...condition, { op: 'kv.delete', key }], context)
       return null
     },
     'kv.list': async ({ prefix, after }) => {
@@ -54,7 +60,7 @@ export function kvVerbs(store: Store, { submit }: Writer): Handlers<Extract<Verb
 }
 
 /** If one put may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
-function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestId }: CallHead): ControlVerbs['kv.puts'][1] {
+function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestId }: CallContext): Result<'kv.puts'> {
   return outcomes.map((outcome) => {
     if (outcome.status === 'fulfilled') return outcome.value
     const error: unknown = outcome.reason
@@ -65,7 +71,7 @@ function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestI
   })
 }
 
-function opsOf({ key, value, ...lifetime }: WireWrite): readonly Op[] {
+function opsOf({ key, value, ...lifetime }: Params<'kv.transaction'>['writes'][number]): readonly Op[] {
   if (value === undefined) return [{ op: 'kv.delete', key }]
   const put: Op = { op: 'kv.put', key, value }
   return lifetime.ttlMs === undefined && lifetime.lease === undefined ? [put] : [put, { op: 'kv.lifetime', key, ...lifetime }]

@@ -2,8 +2,7 @@
 
 import { deferred } from '../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import type { CallHead } from '../../contract/call.js'
-import type { LeaseVerbs } from '../../contract/lease-verbs.js'
+import type { leaseVerbs } from '../../contract/leases.js'
 import { leaseId, type Run } from '../../model/lease.js'
 import { afterFairly } from '../../overlay/transport/index.js'
 import type { LeaseChange } from '../../store/nouns/lease/ops.js'
@@ -11,7 +10,8 @@ import { leaseEnded } from '../../store/nouns/lease/ops.js'
 import type { View } from '../../store/view.js'
 import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from '../leases/lease-keeper.js'
 import { presentDuties } from '../leases/present-duties.js'
-import type { Handlers, Writer } from './writer.js'
+import type { CallContext, Handlers } from './handlers.js'
+import type { Writer } from './writer.js'
 
 export interface LeaseWorld extends Pick<LeaseKeeperWorld, 'store' | 'clock' | 'dial'> {
   readonly electionMs: number
@@ -26,54 +26,55 @@ const dialWithinMs = 200
 /** Work that ran this long before it failed starts again after the shortest delay. */
 const steadyMs = 60_000
 
-export function leaseVerbs(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof LeaseVerbs> {
+export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
   const { store, clock, electionMs } = world
-  const write = (change: LeaseChange, head: CallHead) => submit([{ wallMs: clock.wallMs(), ...change }], head)
+  const write = (change: LeaseChange, context: CallContext) => submit([{ wallMs: clock.wallMs(), ...change }], context)
   const runsOf = (ticket: string): readonly Run[] => {
     const { leases } = store.view()
     return leases.duty(leases.claim(ticket)?.name ?? '')?.runs ?? []
   }
   return {
-    'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, head) => {
+    'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
       if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
-      if (epoch === undefined ? store.view().node(node) !== undefined : head.by !== node) throw notOwnNode(node)
+      if (epoch === undefined ? store.view().node(node) !== undefined : context.principal.node !== node) throw notOwnNode(node)
       const address = await acceptingAddress(world, node)
-      const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, head)
+      const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
       const lease = store.view().leases.lease(leaseId(nonce, version))
       if (lease === undefined) throw leaseEnded()
       return { lease: lease.id, ttlMs: lease.ttlMs, wallMs: clock.wallMs() }
     },
     'leases.renew': async ({ lease }) => ({ sent: await world.leaseKeeper().renew(lease), wallMs: clock.wallMs() }),
-    'leases.close': async ({ lease }, head) => {
-      await write({ op: 'lease.end', lease }, head)
+    'leases.close': async ({ lease }, context) => {
+      await write({ op: 'lease.end', lease }, context)
       return null
     },
-    'claims.ask': async (request, head) => {
-      await write({ op: 'claim.ask', ...request }, head).catch((error: unknown) => {
+    lease: ({ lease }, { signal }) => world.leaseKeeper().follow(lease, signal),
+    'claims.ask': async (request, context) => {
+      await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
         throw withHolder(store.view(), request.name, error)
       })
       return grantOf(store.view().leases, request.ticket)
     },
-    'claims.drop': async ({ ticket }, head) => {
-      await write({ op: 'claim.drop', ticket }, head)
+    'claims.drop': async ({ ticket }, context) => {
+      await write({ op: 'claim.drop', ticket }, context)
       return null
     },
-    'runs.start': async ({ ticket, forMs }, head) => {
-      await write({ op: 'run.start', ticket, forMs }, head)
+    'runs.start': async ({ ticket, forMs }, context) => {
+      await write({ op: 'run.start', ticket, forMs }, context)
       const [run] = runsOf(ticket)
       return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
     },
-    'runs.end': async (end, head) => {
-      await write({ op: 'run.end', ...end }, head)
+    'runs.end': async (end, context) => {
+      await write({ op: 'run.end', ...end }, context)
       return failuresInRow(runsOf(end.ticket))
     },
-    'runs.skip': async (times, head) => {
-      await write({ op: 'run.skip', ...times }, head)
+    'runs.skip': async (times, context) => {
+      await write({ op: 'run.skip', ...times }, context)
       return null
     },
-    'runs.succeed': async (run, head) => {
-      await write({ op: 'run.succeed', ...run }, head)
+    'runs.succeed': async (run, context) => {
+      await write({ op: 'run.succeed', ...run }, context)
       return null
     },
     'duties.list': async ({ only }) => ({

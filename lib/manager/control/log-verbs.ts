@@ -1,7 +1,7 @@
 /** The `logs` stream: finds the requested tasks and merges their output. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { ControlStreams } from '../../contract/control.js'
+import type { Params } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
 import { resolveService, resolveTask } from '../../store/index.js'
@@ -11,7 +11,7 @@ import type { ControlWorld } from './world.js'
 
 export async function* logs(
   world: ControlWorld,
-  request: ControlStreams['logs'][0],
+  request: Params<'logs'>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
   const { store, agentLogs } = world
@@ -24,7 +24,7 @@ export async function* logs(
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function logTasks(world: ControlWorld, request: ControlStreams['logs'][0]): () => readonly TaskRecord[] {
+function logTasks(world: ControlWorld, request: Params<'logs'>): () => readonly TaskRecord[] {
   const { store } = world
   if (request.service !== undefined) {
     const { id } = resolveService(store.view(), request.service)

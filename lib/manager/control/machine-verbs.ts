@@ -1,17 +1,18 @@
 /** The verbs of an app's state machines. */
-import type { Verb } from '../../contract/control.js'
-import type { MachineInfo } from '../../contract/machines.js'
+import type { CallHead } from '../../contract/call.js'
+import type { MachineInfo, machineVerbs } from '../../contract/machines.js'
 import type { Machine } from '../../model/machine.js'
+import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export function machineVerbs(
+export function machineHandlers(
   world: Pick<ControlWorld, 'store' | 'machineRouter'>,
   { submit, once }: Writer,
-): Handlers<Extract<Verb, `machines.${string}`>> {
+): Handlers<keyof typeof machineVerbs> {
   return {
-    'machines.propose': (params, head) => world.machineRouter.propose(params, head),
-    'machines.query': (params, head) => world.machineRouter.query(params, head),
+    'machines.propose': (params, context) => world.machineRouter.propose(params, headOf(context)),
+    'machines.query': (params, context) => world.machineRouter.query(params, headOf(context)),
     'machines.list': async () => {
       const { machines, version } = world.store.view()
       const items = [...machines.all()].map(async (machine) => {
@@ -20,8 +21,13 @@ export function machineVerbs(
       })
       return { items: await Promise.all(items), version, stale: false }
     },
-    'machines.remove': ({ name }, head) => once(head, () => submit([{ op: 'machine.remove', name }], head)),
+    'machines.remove': ({ name }, context) => once(context, () => submit([{ op: 'machine.remove', name }], context)),
   }
+}
+
+/** The router's calls between managers carry only the caller's node. */
+function headOf({ principal: { node }, ...head }: CallContext): CallHead {
+  return node === undefined ? head : { ...head, by: node }
 }
 
 function present({ name, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {

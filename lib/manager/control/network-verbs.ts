@@ -1,32 +1,32 @@
 /** The verbs about networks. */
 
-import type { ControlVerbs } from '../../contract/control.js'
-import type { Network } from '../../contract/networks.js'
+import type { Network, networkVerbs } from '../../contract/networks.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
 import { resolveNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
+import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export interface NetworkVerbsWorld extends Writer {
+export interface NetworkHandlersWorld extends Writer {
   view(): View
 }
 
-type NetworkVerb = Extract<keyof ControlVerbs, `networks.${string}`>
+type NetworkVerb = keyof typeof networkVerbs
 
-export function networkVerbs({ view, submit, once }: NetworkVerbsWorld): Handlers<NetworkVerb> {
+export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): Handlers<NetworkVerb> {
   const shown = (ref: string): Network => presentNetwork(view(), resolveNetwork(view(), ref))
   return {
-    'networks.create': async ({ name, labels, engine }, head) => {
-      const id = idFrom(head.requestId)
+    'networks.create': async ({ name, labels, engine }, context) => {
+      const id = idFrom(context.requestId)
       checkNetworkName(name)
       checkLabels(labels)
       await submit(
         [{ op: 'network.create', id, name, labels, ...(engine !== undefined && { engine: checkEngineNetwork(engine) }) }],
-        head,
+        context,
       )
       return shown(id)
     },
@@ -35,7 +35,7 @@ export function networkVerbs({ view, submit, once }: NetworkVerbsWorld): Handler
       const found = [...view().networks()].filter((network) => fits(network, filter)).sort(byName)
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }
     },
-    'networks.remove': async ({ ref }, head) =>
-      await once(head, () => submit([{ op: 'network.remove', id: resolveNetwork(view(), ref).id }], head)),
+    'networks.remove': async ({ ref }, context) =>
+      await once(context, () => submit([{ op: 'network.remove', id: resolveNetwork(view(), ref).id }], context)),
   }
 }

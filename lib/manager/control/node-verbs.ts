@@ -1,8 +1,7 @@
 /** The verbs about nodes. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { ControlVerbs } from '../../contract/control.js'
-import type { Node } from '../../contract/nodes.js'
+import type { HostReport, Node, nodeVerbs } from '../../contract/nodes.js'
 import { levelOf } from '../../model/level.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
@@ -10,11 +9,13 @@ import { resolveNode } from '../../store/index.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { type LiveFacts, presentNode } from './present.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export interface NodeVerbsWorld extends RetireWorld, Writer {
+export interface NodeHandlersWorld extends RetireWorld, Writer {
   readonly facts: LiveFacts
+  checkHosts(ref: string | undefined, context: CallContext): Promise<readonly HostReport[]>
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
   /** Throws when demoting this manager would risk the quorum. */
@@ -24,14 +25,14 @@ export interface NodeVerbsWorld extends RetireWorld, Writer {
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
 const wholeLoadsMax = 5_000
 
-type NodeVerb = Extract<keyof ControlVerbs, `nodes.${string}`>
+type NodeVerb = keyof typeof nodeVerbs
 
-export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
+export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
   const { clock, store, facts, submit, once } = world
   const view = () => store.view()
   const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), facts)
-  const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, head) =>
-    await once(head, async () => {
+  const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
+    await once(context, async () => {
       const record = resolveNode(view(), ref)
       // Check first what `force` cannot override.
       world.checkRemovable(record)
@@ -39,10 +40,10 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
         const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
       }
-      const endMs = clock.now() + head.deadlineMs
+      const endMs = clock.now() + context.deadlineMs
       // Use less than the caller's deadline, so that the caller receives the outcome.
-      await retire(world, record, { ...head, deadlineMs: Math.ceil(head.deadlineMs * 0.9) })
-      await submit([{ op: 'node.remove', id: record.id }], { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+      await retire(world, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
+      await submit([{ op: 'node.remove', id: record.id }], { ...context, deadlineMs: Math.max(1, endMs - clock.now()) })
     })
   return {
     'nodes.list': async () => {
@@ -52,30 +53,34 @@ export function nodeVerbs(world: NodeVerbsWorld): Handlers<NodeVerb> {
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
     'nodes.get': async ({ ref }) => shown(ref),
-    'nodes.availability': async ({ ref, availability, holdMs }, head) => {
+    'nodes.availability': async ({ ref, availability, holdMs }, context) => {
       const node = resolveNode(view(), ref)
       const { id } = node
       const isDrain = availability === 'drain'
       // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
-      if (isDrain && head.by === undefined) refuseDrainOverBudget(view(), node)
-      await submit([{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, head.by, holdMs) : [])], head)
+      if (isDrain && context.principal.node === undefined) refuseDrainOverBudget(view(), node)
+      await submit(
+        [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
+        context,
+      )
       return shown(id)
     },
-    'nodes.label': async ({ ref, labels }, head) => {
+    'nodes.label': async ({ ref, labels }, context) => {
       const { id } = resolveNode(view(), ref)
-      await submit([{ op: 'node.update', id, labels }], head)
+      await submit([{ op: 'node.update', id, labels }], context)
       return shown(id)
     },
-    'nodes.role': async ({ ref, role }, head) => {
+    'nodes.role': async ({ ref, role }, context) => {
       const record = resolveNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return shown(record.id)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
-      await submit([{ op: 'node.desire', id: record.id, role }], head)
+      await submit([{ op: 'node.desire', id: record.id, role }], context)
       return shown(record.id)
     },
+    'hosts.check': ({ ref }, context) => world.checkHosts(ref, context),
     'nodes.remove': remove,
-    'nodes.leave': ({ ref }, head) => remove({ ref, force: true }, head),
+    'nodes.leave': ({ ref }, context) => remove({ ref, force: true }, context),
   }
 }
 

@@ -4,8 +4,8 @@
  */
 
 import { timingSafeEqual } from 'node:crypto'
-import type { ControlVerbs } from '../../contract/control.js'
-import type { Config, ConfigWithData, Secret } from '../../contract/payloads.js'
+import type { Params } from '../../contract/control.js'
+import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../contract/payloads.js'
 import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
@@ -13,28 +13,29 @@ import type { Secret as SecretRecord } from '../../model/secret.js'
 import { resolveConfig, resolveSecret } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
+import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { ownCopy } from './present.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export interface PayloadVerbsWorld extends Writer {
+export interface PayloadHandlersWorld extends Writer {
   view(): View
   /** Encrypts a secret's value so that only managers can read it. */
   seal(id: string, data: Uint8Array): Uint8Array
   open(secret: SecretRecord): Uint8Array
 }
 
-type PayloadVerb = Extract<keyof ControlVerbs, `secrets.${string}` | `configs.${string}`>
+type PayloadVerb = keyof typeof payloadVerbs
 
-export function payloadVerbs({ view, submit, once, seal, open }: PayloadVerbsWorld): Handlers<PayloadVerb> {
+export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandlersWorld): Handlers<PayloadVerb> {
   const secretOf = (ref: string): SecretRecord => resolveSecret(view(), ref)
   const configOf = (ref: string): ConfigRecord => resolveConfig(view(), ref)
   const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })
   return {
-    'secrets.create': async (params, head) => {
-      const id = idFrom(head.requestId)
+    'secrets.create': async (params, context) => {
+      const id = idFrom(context.requestId)
       const { name, labels, data } = checked('secret', params)
-      await submit([{ op: 'secret.create', id, name, labels, sealed: seal(id, data) }], head)
+      await submit([{ op: 'secret.create', id, name, labels, sealed: seal(id, data) }], context)
       return presentSecret(secretOf(id))
     },
     'secrets.get': async ({ ref }) => presentSecret(secretOf(ref)),
@@ -49,16 +50,16 @@ export function payloadVerbs({ view, submit, once, seal, open }: PayloadVerbsWor
           .sort(byName)
           .map(presentSecret),
       ),
-    'secrets.update': async ({ ref, labels }, head) => {
+    'secrets.update': async ({ ref, labels }, context) => {
       const { id } = secretOf(ref)
-      await submit([{ op: 'secret.update', id, labels }], head)
+      await submit([{ op: 'secret.update', id, labels }], context)
       return presentSecret(secretOf(id))
     },
-    'secrets.remove': async ({ ref }, head) =>
-      await once(head, () => submit([{ op: 'secret.remove', id: secretOf(ref).id }], head)),
-    'configs.create': async (params, head) => {
-      const id = idFrom(head.requestId)
-      await submit([{ op: 'config.create', id, ...checked('config', params) }], head)
+    'secrets.remove': async ({ ref }, context) =>
+      await once(context, () => submit([{ op: 'secret.remove', id: secretOf(ref).id }], context)),
+    'configs.create': async (params, context) => {
+      const id = idFrom(context.requestId)
+      await submit([{ op: 'config.create', id, ...checked('config', params) }], context)
       return presentConfig(configOf(id))
     },
     'configs.get': async ({ ref }) => presentWhole(configOf(ref)),
@@ -69,17 +70,17 @@ export function payloadVerbs({ view, submit, once, seal, open }: PayloadVerbsWor
           .sort(byName)
           .map(presentConfig),
       ),
-    'configs.update': async ({ ref, labels }, head) => {
+    'configs.update': async ({ ref, labels }, context) => {
       const { id } = configOf(ref)
-      await submit([{ op: 'config.update', id, labels }], head)
+      await submit([{ op: 'config.update', id, labels }], context)
       return presentConfig(configOf(id))
     },
-    'configs.remove': async ({ ref }, head) =>
-      await once(head, () => submit([{ op: 'config.remove', id: configOf(ref).id }], head)),
+    'configs.remove': async ({ ref }, context) =>
+      await once(context, () => submit([{ op: 'config.remove', id: configOf(ref).id }], context)),
   }
 }
 
-type NewPayload = ControlVerbs['secrets.create'][0]
+type NewPayload = Params<'secrets.create'>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE */
 function checked(kind: PayloadKind, { name, labels, data }: NewPayload): NewPayload {

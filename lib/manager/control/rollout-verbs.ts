@@ -1,46 +1,47 @@
 /** The verbs about rollouts, rollbacks and plans. */
+
 import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { CallHead } from '../../contract/call.js'
-import type { ControlVerbs } from '../../contract/control.js'
+import type { rolloutVerbs } from '../../contract/rollouts.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { newTry, rehearse, requestedRollback } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { resolveService } from '../../store/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
 import { presentVersions } from './present-rollout.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-type RolloutVerb = Extract<keyof ControlVerbs, `rollouts.${string}`>
+type RolloutVerb = keyof typeof rolloutVerbs
 
-export function rolloutVerbs(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
+export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
   const { store, clock } = world
   const view = () => store.view()
   const shown = (ref: string) => presentService(view(), resolveService(view(), ref))
   return {
-    'rollouts.rollback': async ({ ref, to }, head) => {
-      await once(head, () => submit([requestedRollback(view(), resolveService(view(), ref), to)], head))
+    'rollouts.rollback': async ({ ref, to }, context) => {
+      await once(context, () => submit([requestedRollback(view(), resolveService(view(), ref), to)], context))
       return shown(ref)
     },
-    'rollouts.steer': async ({ ref, action }, head) => {
+    'rollouts.steer': async ({ ref, action }, context) => {
       const { id } = resolveService(view(), ref)
       const steer: Op = { op: 'rollout.steer', id, action }
-      await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], head)
+      await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
       return shown(id)
     },
     'rollouts.versions': async ({ ref }) => ({ items: presentVersions(view(), resolveService(view(), ref)) }),
-    'rollouts.plan': async ({ specs: given, missing }, head) => {
+    'rollouts.plan': async ({ specs: given, missing }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {
         const was = view().serviceByName(spec.name)
-        specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), head)).spec)
+        specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), context)).spec)
       }
       const options = { version: view().version, nowMs: store.time.peek(), missing }
-      return { items: await inSlices(rehearse(store.rows(), specs, options), clock, head) }
+      return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
     },
   }
 }
@@ -48,7 +49,7 @@ export function rolloutVerbs(world: ControlWorld, { submit, once }: Writer): Han
 /** How long a plan may block the event loop, which raft heartbeats also need. */
 const sliceMs = 8
 
-async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs, signal }: CallHead): Promise<T> {
+async function inSlices<T>(work: Generator<void, T>, clock: Clock, { deadlineMs, signal }: CallContext): Promise<T> {
   const endMs = clock.now() + deadlineMs
   for (let fromMs = clock.now(); ; ) {
     const next = work.next()

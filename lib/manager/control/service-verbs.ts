@@ -2,11 +2,10 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { SkeinError } from '../../base/errors.js'
-import type { CallHead } from '../../contract/call.js'
-import type { ControlVerbs } from '../../contract/control.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
+import type { serviceVerbs } from '../../contract/services.js'
 import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
 import { newServiceSpec } from '../../model/new-spec.js'
@@ -21,30 +20,31 @@ import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
-import type { Handlers, Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
-export interface ServiceVerbsWorld extends Writer {
+export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
-  prepare(service: string, spec: ServiceSpec, head: CallHead): Promise<PreparedSpec>
+  prepare(service: string, spec: ServiceSpec, context: CallContext): Promise<PreparedSpec>
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
 }
 
-type ServiceVerb = Exclude<Extract<keyof ControlVerbs, `services.${string}`>, 'services.ensure'>
+type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 
-export function serviceVerbs({ store, prepare, submit, once, endpoints }: ServiceVerbsWorld): Handlers<ServiceVerb> {
+export function serviceHandlers({ store, prepare, submit, once, endpoints }: ServiceHandlersWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const shown = (ref: string): Service => presentService(view(), resolveService(view(), ref))
   return {
-    'services.create': async ({ spec: given }, head) => {
-      const id = idFrom(head.requestId)
+    'services.create': async ({ spec: given }, context) => {
+      const id = idFrom(context.requestId)
       await pauseIfLarge(given)
-      const { spec, adopted } = await prepare(id, newServiceSpec(given), head)
+      const { spec, adopted } = await prepare(id, newServiceSpec(given), context)
       await pauseIfLarge(spec)
-      await submit([{ op: 'service.create', id, spec }, ...adopted], head)
+      await submit([{ op: 'service.create', id, spec }, ...adopted], context)
       return shown(id)
     },
     'services.get': async ({ ref }) => shown(ref),
@@ -52,35 +52,38 @@ export function serviceVerbs({ store, prepare, submit, once, endpoints }: Servic
       const found = [...view().services()].filter(({ spec }) => fits(spec, filter))
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))
     },
-    'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, head) => {
+    'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, context) => {
       await pauseIfLarge(given)
       const record = resolveService(view(), ref)
       checkName(record, given)
-      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), head)
+      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), context)
       await pauseIfLarge(spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
-      await submit([...releases(view(), takeFrom, record, spec), update, ...newDeploy(view(), record.id, spec), ...adopted], head)
+      await submit(
+        [...releases(view(), takeFrom, record, spec), update, ...newDeploy(view(), record.id, spec), ...adopted],
+        context,
+      )
       return shown(record.id)
     },
-    'services.restart': async ({ ref }, head) => {
+    'services.restart': async ({ ref }, context) => {
       const { id } = resolveService(view(), ref)
-      await submit([{ op: 'service.restart', id, tasks: 'all' }], head)
+      await submit([{ op: 'service.restart', id, tasks: 'all' }], context)
       return shown(id)
     },
-    'services.scale': async ({ ref, replicas }, head) => {
+    'services.scale': async ({ ref, replicas }, context) => {
       const { id } = resolveService(view(), ref)
-      await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), head)
+      await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
       return shown(id)
     },
-    'services.remove': async ({ ref }, head) =>
-      await once(head, () => {
+    'services.remove': async ({ ref }, context) =>
+      await once(context, () => {
         const service = resolveService(view(), ref)
         // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
         const job = preDeployJobOf(view(), service)
         return submit(
           (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id)),
-          head,
+          context,
         )
       }),
     'services.endpoints': async ({ ref }) => {
@@ -145,7 +148,7 @@ async function changeSpec(
   store: Store,
   id: string,
   change: (spec: ServiceSpec) => ServiceSpec,
-  { requestId, deadlineMs, signal, who }: CallHead,
+  { requestId, deadlineMs, signal, principal }: CallContext,
 ): Promise<void> {
   await transact(
     store,
@@ -154,7 +157,7 @@ async function changeSpec(
       add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
       for (const op of newTry(view, id)) add(op)
     },
-    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', who, retriesMax: 10 },
+    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', who: principal.name, retriesMax: 10 },
   )
 }
 

@@ -1,29 +1,27 @@
 /** The verbs about tasks. All are read-only. */
 
 import { isSkeinError } from '../../base/errors.js'
-import type { ControlVerbs } from '../../contract/control.js'
-import type { Task, Why } from '../../contract/tasks.js'
+import type { Params, StreamVerb } from '../../contract/control.js'
+import type { Task, taskVerbs, Why } from '../../contract/tasks.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { homesNote } from '../volumes/homes-note.js'
+import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
-export interface TaskVerbsWorld extends LiveFacts {
+export interface TaskHandlersWorld extends LiveFacts {
   readonly store: Pick<Store, 'time'>
   placement(task: TaskRecord): Why['placement']
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
 }
 
-type TaskVerb = Extract<keyof ControlVerbs, `tasks.${string}`>
-type TaskVerbs = { readonly [V in TaskVerb]: (params: ControlVerbs[V][0]) => Promise<ControlVerbs[V][1]> }
-
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
 
-export function taskVerbs(view: () => View, world: TaskVerbsWorld): TaskVerbs {
+export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb>> {
   const shown = (task: TaskRecord): Task => presentTask(view(), task, world)
   return {
     'tasks.list': async ({ after, ...filter }) => {
@@ -46,7 +44,7 @@ export function taskVerbs(view: () => View, world: TaskVerbsWorld): TaskVerbs {
   }
 }
 
-type Filter = Omit<ControlVerbs['tasks.list'][0], 'after'>
+type Filter = Omit<Params<'tasks.list'>, 'after'>
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
 function tasksFor(view: View, { service, node }: Filter): TaskRecord[] {
@@ -191,7 +189,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function why(view: View, record: TaskRecord, world: TaskVerbsWorld): Why {
+function why(view: View, record: TaskRecord, world: TaskHandlersWorld): Why {
   const task = presentTask(view, record, world)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)

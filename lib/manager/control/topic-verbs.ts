@@ -2,18 +2,19 @@
 
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { StateVerbs } from '../../contract/state-verbs.js'
+import type { Params } from '../../contract/control.js'
+import type { topicVerbs } from '../../contract/topics.js'
 import { pollMs, type RelayedMessage, type TopicPage } from '../../model/topic.js'
 import { Backlog } from '../../model/topic-backlog.js'
 import { scan } from '../../wire/scan.js'
+import type { Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers } from './writer.js'
 
 interface TopicWorld extends Pick<ControlWorld, 'clock' | 'term'> {
   status(): { readonly term: number }
 }
 
-export function topicVerbs(world: TopicWorld): Handlers<'topics.send' | 'topics.poll'> {
+export function topicHandlers(world: TopicWorld): Handlers<keyof typeof topicVerbs> {
   let current: TopicRelay | undefined
   const relay = (): TopicRelay => {
     if (current !== undefined) return current
@@ -42,7 +43,7 @@ class TopicRelay {
     this.#term = term
   }
 
-  send({ sender, messages }: StateVerbs['topics.send'][0]): null {
+  send({ sender, messages }: Params<'topics.send'>): null {
     // A message that does not decode would end the loop of every subscriber.
     if (messages.some(({ data }) => scan(data) !== undefined))
       throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', 'topics.send: a message does not decode', { path: 'messages' })
@@ -53,7 +54,7 @@ class TopicRelay {
     return null
   }
 
-  async poll({ topics, after, wait }: StateVerbs['topics.poll'][0], signal: AbortSignal | undefined): Promise<TopicPage> {
+  async poll({ topics, after, wait }: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
     const wanted = new Set(topics)
     if (after !== undefined && after.term !== this.#term) return { ...this.#page(wanted, 0), hasGap: true }
     const page = this.#page(wanted, after?.index ?? this.#recent.newest)

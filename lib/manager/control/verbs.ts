@@ -1,44 +1,51 @@
 /** The handler of every control verb, collected from one file per noun. */
 
-import type { Verb } from '../../contract/control.js'
+import type { AnyVerb } from '../../contract/control.js'
+import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
-import { clusterVerbs } from './cluster-verbs.js'
-import { ensureVerb } from './ensure-verb.js'
-import { eventVerbs } from './event-verbs.js'
-import { httpVerbs } from './http-verbs.js'
-import { imageVerbs } from './image-verbs.js'
-import { kvVerbs } from './kv-verbs.js'
-import { leaseVerbs } from './lease-verbs.js'
-import { machineVerbs } from './machine-verbs.js'
-import { networkVerbs } from './network-verbs.js'
-import { nodeVerbs } from './node-verbs.js'
-import { payloadVerbs } from './payload-verbs.js'
-import { rolloutVerbs } from './rollout-verbs.js'
-import { serviceVerbs } from './service-verbs.js'
-import { taskVerbs } from './task-verbs.js'
-import { topicVerbs } from './topic-verbs.js'
-import { volumeVerbs } from './volume-verbs.js'
+import { backup } from './backup.js'
+import { clusterHandlers } from './cluster-verbs.js'
+import { ensureHandler } from './ensure-verb.js'
+import { eventHandlers } from './event-verbs.js'
+import type { Handlers } from './handlers.js'
+import { httpHandlers } from './http-verbs.js'
+import { imageHandlers } from './image-verbs.js'
+import { kvHandlers } from './kv-verbs.js'
+import { leaseHandlers } from './lease-verbs.js'
+import { logs } from './log-verbs.js'
+import { machineHandlers } from './machine-verbs.js'
+import { networkHandlers } from './network-verbs.js'
+import { nodeHandlers } from './node-verbs.js'
+import { payloadHandlers } from './payload-verbs.js'
+import { rolloutHandlers } from './rollout-verbs.js'
+import { serviceHandlers } from './service-verbs.js'
+import { accessTask } from './task-access.js'
+import { taskHandlers } from './task-verbs.js'
+import { topicHandlers } from './topic-verbs.js'
+import { volumeHandlers } from './volume-verbs.js'
+import { watch } from './watch.js'
 import type { ControlWorld } from './world.js'
-import { type Handlers, type Writer, writerOf } from './writer.js'
+import { type Writer, writerOf } from './writer.js'
 
-export function verbTable(world: ControlWorld): Handlers<Verb> {
+export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
   const { store } = world
   const view = () => store.view()
   const { submit, once } = writerOf(store)
   const servicesOver = (submit: Writer['submit']) =>
-    serviceVerbs({
-      prepare: (id, spec, head) => prepareSpec(world, id, spec, head),
+    serviceHandlers({
+      prepare: (id, spec, context) => prepareSpec(world, id, spec, context),
       store,
       submit,
       once,
       endpoints: (id) => world.endpoints(id),
     })
   return {
-    ...clusterVerbs(world, { submit, once }),
-    ...nodeVerbs({
+    ...clusterHandlers(world, { submit, once }),
+    ...nodeHandlers({
       clock: world.clock,
       store,
       facts: world,
+      checkHosts: (ref, context) => checkHosts(world, ref, context),
       term: () => world.term(),
       checkRemovable: (record) => world.checkRemovable(record),
       checkDemotable: (record) => world.checkDemotable(record),
@@ -46,24 +53,29 @@ export function verbTable(world: ControlWorld): Handlers<Verb> {
       once,
     }),
     ...servicesOver(submit),
-    ...ensureVerb(world, submit, servicesOver),
-    ...topicVerbs(world),
-    ...httpVerbs(world),
-    ...eventVerbs(view),
-    ...leaseVerbs(world, { submit }),
-    ...rolloutVerbs(world, { submit, once }),
-    ...taskVerbs(view, world),
-    ...payloadVerbs({
+    ...ensureHandler(world, submit, servicesOver),
+    ...topicHandlers(world),
+    ...httpHandlers(world),
+    ...eventHandlers(view),
+    ...leaseHandlers(world, { submit }),
+    ...rolloutHandlers(world, { submit, once }),
+    ...taskHandlers(view, world),
+    ...payloadHandlers({
       open: (secret) => world.openSecret(secret),
       view,
       submit,
       once,
       seal: (id, data) => world.sealSecret(id, data),
     }),
-    ...imageVerbs(world, { submit, once }),
-    ...volumeVerbs(world, { submit, once }),
-    ...networkVerbs({ view, submit, once }),
-    ...kvVerbs(store, { submit, once }),
-    ...machineVerbs(world, { submit, once }),
+    ...imageHandlers(world, { submit, once }),
+    ...volumeHandlers(world, { submit, once }),
+    ...networkHandlers({ view, submit, once }),
+    ...kvHandlers(store, { submit, once }),
+    ...machineHandlers(world, { submit, once }),
+    watch: (params, { signal }) => watch(world, params, signal),
+    logs: (params, { signal }) => logs(world, params, signal),
+    backup: (key, { signal }) => backup(world, key, signal),
+    'tasks.exec': (params, { signal }) => accessTask(world, params, signal),
+    'tasks.stats': (params, { signal }) => accessTask(world, params, signal),
   }
 }

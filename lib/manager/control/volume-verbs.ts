@@ -1,9 +1,7 @@
 /** The verbs about volumes. They combine the replicated bindings with what the engines have. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { CallHead } from '../../contract/call.js'
-import type { ImageVerbs } from '../../contract/image-control.js'
-import type { Volume, VolumeCopy } from '../../contract/volumes.js'
+import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
 import { volumeNameForm } from '../../model/check-mounts.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { newServiceSpec } from '../../model/new-spec.js'
@@ -18,53 +16,51 @@ import { adoptVolumes } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
 import { mayBeSame } from '../volumes/verdict.js'
+import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Handlers, Writer } from './writer.js'
+import { unnamed, type Writer } from './writer.js'
 
 /** An engine that takes longer is left out of the list. */
 const listWithinMs = 5_000
 
 type VolumeWorld = Pick<ControlWorld, 'store' | 'engines'>
 
-export function volumeVerbs(
-  world: VolumeWorld,
-  { submit, once }: Writer,
-): Handlers<Extract<keyof ImageVerbs, `volumes.${string}`>> {
+export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
   const view = () => world.store.view()
   return {
     'volumes.list': async () => ({ items: await listVolumes(world), version: view().version, stale: false }),
     'volumes.get': ({ name }) => findVolume(world, fullName(view(), name)),
-    'volumes.remove': ({ name: given, force }, head) =>
-      once(head, async () => {
+    'volumes.remove': ({ name: given, force }, context) =>
+      once(context, async () => {
         const volume = await findVolume(world, fullName(view(), given))
         const { name } = volume
-        if (!(await isLost(world, volume))) await deleteData(world, volume, head)
+        if (!(await isLost(world, volume))) await deleteData(world, volume, context)
         else if (!force) {
           throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), volume), { what: 'node is down' })
         }
-        await submit([{ op: 'volume.forget', name }], head)
+        await submit([{ op: 'volume.forget', name }], context)
       }),
-    'volumes.bind': async ({ name: given, node, empty }, head) => {
+    'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = fullName(view(), given)
-      await once(head, async () => {
+      await once(context, async () => {
         const bind = await bindingFor(world, name, node, { empty })
-        await submit(rebindOps(view(), bind), head)
+        await submit(rebindOps(view(), bind), context)
       })
       return await findVolume(world, name)
     },
-    'volumes.reserve': async ({ specs }, head) => {
+    'volumes.reserve': async ({ specs }, context) => {
       const planned = specs.map((spec) => {
         const was = view().serviceByName(spec.name)
         return { service: was?.id ?? '', spec: resolveServiceSpec(newServiceSpec(spec, was?.spec)).resolved }
       })
       const adopted = await adoptVolumes(view(), world.engines, planned)
       const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
-      if (ops.length > 0) await submit(ops, head)
+      if (ops.length > 0) await submit(ops, context)
       return null
     },
-    'volumes.admit': async (params, head) => {
+    'volumes.admit': async (params, context) => {
       const { admission, ops } = await admitTask(world, params)
-      if (ops.length > 0) await submit(ops, { ...head, who: '' })
+      if (ops.length > 0) await submit(ops, unnamed(context, ''))
       return admission
     },
   }
@@ -126,7 +122,7 @@ async function bindingFor(
 async function deleteData(
   { engines }: VolumeWorld,
   { name, node, services, copies }: Volume,
-  { deadlineMs }: CallHead,
+  { deadlineMs }: CallContext,
 ): Promise<void> {
   if (services.length > 0) {
     const words = `volume ${name} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import type { ControlStreams } from '../../contract/control.js'
+import type { Params } from '../../contract/control.js'
 import type { Change, Kind } from '../../contract/watch.js'
 import type { KeyValue } from '../../model/kv.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
@@ -10,13 +10,12 @@ import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { StoreChange } from '../../store/changes.js'
-import type { LeaderAbsence } from '../replica/leader-absence.js'
 import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask } from './present.js'
 import type { ControlWorld } from './world.js'
 
 export async function* watch(
   world: ControlWorld,
-  { kinds, prefix, since }: ControlStreams['watch'][0],
+  { kinds, prefix, since }: Params<'watch'>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Change> {
   const wanted: readonly Kind[] = kinds ?? ['service', 'task', 'node', 'network', 'kv']
@@ -32,28 +31,6 @@ export async function* watch(
   // If the stream ended normally, the reader would assume that no more changes can come.
   if (signal?.aborted !== true)
     throw new SkeinError('ERR_SKEIN_STOPPED', 'this manager is stopping or was demoted; use another manager', { what: 'watch' })
-}
-
-export async function* watchWhileLed(
-  world: ControlWorld,
-  absence: LeaderAbsence,
-  params: ControlStreams['watch'][0],
-  signal: AbortSignal,
-): AsyncGenerator<Change> {
-  const leaderless = new AbortController()
-  const release = absence.observe(() => leaderless.abort())
-  // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
-  signal.addEventListener('abort', release, { once: true })
-  try {
-    yield* watch(world, params, AbortSignal.any([signal, leaderless.signal]))
-  } finally {
-    release()
-    signal.removeEventListener('abort', release)
-  }
-  if (signal.aborted) return
-  // Callers of every release switch to another manager on this code.
-  const words = 'this manager has lost the leader, and its data may be stale; use another manager'
-  throw new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
 }
 
 function presentChange(world: ControlWorld, change: StoreChange): Change | undefined {

@@ -4,10 +4,11 @@ import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { CertificateAuthority } from '../../contract/authority.js'
 import type { CallHead } from '../../contract/call.js'
-import type { ControlStreams, ControlVerbs, StreamVerb, Verb } from '../../contract/control.js'
+import type { Params, Result, StreamVerb, Verb } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
+import type { Principal } from '../../contract/principal.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
@@ -50,13 +51,14 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
   linearizable(deadlineMs: number): Promise<void>
   /** Sends a call to another manager's control server. */
-  forward<V extends Verb>(node: string, verb: V, params: ControlVerbs[V][0], head: CallHead): Promise<ControlVerbs[V][1]>
+  forward<V extends Verb>(node: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
   forwardStream<V extends StreamVerb>(
     node: string,
     verb: V,
-    params: ControlStreams[V][0],
+    params: Params<V>,
     signal: AbortSignal | undefined,
-  ): AsyncIterable<ControlStreams[V][1]>
+    principal: Principal | undefined,
+  ): AsyncIterable<Result<V>>
   invite(role: NodeRole): string
   rotateToken(role: NodeRole, requestId: string): Promise<void>
   authority(): CertificateAuthority
@@ -78,7 +80,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   agentLogs(
     node: string,
     task: string,
-    request: ControlStreams['logs'][0],
+    request: Params<'logs'>,
     signal: AbortSignal,
   ): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }

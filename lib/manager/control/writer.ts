@@ -1,31 +1,34 @@
-/** Shared by the files of verbs: the type of their handlers, and write access to the store. */
-
-import type { CallHead } from '../../contract/call.js'
-import type { ControlVerbs, Verb } from '../../contract/control.js'
+/** The handlers' write access to the store. */
 import type { Op } from '../../store/command.js'
 import { refusalOf } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
-
-export type Handlers<Verbs extends Verb> = {
-  readonly [V in Verbs]: (params: ControlVerbs[V][0], head: CallHead) => Promise<ControlVerbs[V][1]>
-}
+import type { CallContext } from './handlers.js'
 
 export interface Writer {
   /** Replicates the operations as one command and returns its version. */
-  submit(ops: readonly Op[], head: CallHead): Promise<number>
+  submit(ops: readonly Op[], context: CallContext): Promise<number>
   /** Runs `act` unless this request was already executed. A retried removal would otherwise fail to find its object. */
-  once(head: CallHead, act: () => Promise<unknown>): Promise<null>
+  once(context: CallContext, act: () => Promise<unknown>): Promise<null>
 }
 
 export function writerOf(store: Store): Writer {
   return {
-    submit: (ops, { requestId, by = 'client', who, deadlineMs, signal }) =>
-      store.submit(ops, { requestId, by, who, deadlineMs, signal }).then(({ version }) => version),
-    async once(head, act) {
-      const outcome = store.view().outcomeOf(head.requestId)
+    submit: (ops, context) => store.submit(ops, submissionOf(context)).then(({ version }) => version),
+    async once(context, act) {
+      const outcome = store.view().outcomeOf(context.requestId)
       if (outcome?.ok === false) throw refusalOf(outcome)
       if (outcome === undefined) await act()
       return null
     },
   }
+}
+
+/** The log records the node that a caller acts as, and the caller's name for events. */
+export function submissionOf({ principal, requestId, deadlineMs, signal }: CallContext) {
+  return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal }
+}
+
+/** For a write whose events, if any, do not name the caller. */
+export function unnamed(context: CallContext, name?: ''): CallContext {
+  return { ...context, principal: { ...context.principal, name } }
 }

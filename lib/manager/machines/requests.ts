@@ -1,7 +1,7 @@
 /** What managers ask each other about a machine, with the method `machine.call`. */
 
 import type { CallHead } from '../../contract/call.js'
-import type { MachineVerbs } from '../../contract/machine-verbs.js'
+import type { Params, Result } from '../../contract/control.js'
 import type { MachineAnswer } from '../../contract/machines.js'
 import type { CopyReport } from '../../machines/index.js'
 import { type MachineOp, machineOps } from '../../store/nouns/machine/ops.js'
@@ -19,9 +19,9 @@ export interface MachineCalls {
   /** From the leader. Null if the manager lacks the machine. */
   report: [{ readonly name: string }, CopyReport | null]
   /** Tries the copy's codec on a command, and writes nothing. Null if the copy cannot serve. */
-  decode: [MachineVerbs['machines.propose'][0], 'decodes' | 'rejects' | null]
-  propose: [Serve & MachineVerbs['machines.propose'][0], MachineVerbs['machines.propose'][1] | null]
-  query: [Serve & MachineVerbs['machines.query'][0], MachineAnswer | null]
+  decode: [Params<'machines.propose'>, 'decodes' | 'rejects' | null]
+  propose: [Serve & Params<'machines.propose'>, Result<'machines.propose'> | null]
+  query: [Serve & Params<'machines.query'>, MachineAnswer | null]
   /** Writes a checkpoint that includes every command so far. */
   checkpoint: [{ readonly name: string }, null]
   /** To the leader. */

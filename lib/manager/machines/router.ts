@@ -7,7 +7,7 @@ import { settlesWithin } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { CallHead } from '../../contract/call.js'
 import { countdown } from '../../contract/call-options.js'
-import type { MachineVerbs } from '../../contract/machine-verbs.js'
+import type { Params, Result } from '../../contract/control.js'
 import type { CopyFault, MachineAnswer } from '../../contract/machines.js'
 import type { Accepted, Store } from '../../store/index.js'
 import {
@@ -54,7 +54,7 @@ export class Router {
     this.#world = world
   }
 
-  async propose(params: MachineVerbs['machines.propose'][0], head: CallHead): Promise<MachineVerbs['machines.propose'][1]> {
+  async propose(params: Params<'machines.propose'>, head: CallHead): Promise<Result<'machines.propose'>> {
     const { name, version = 0 } = params
     const left = countdown(this.#world.clock, head)
     const switching = this.#switches.get(name)
@@ -80,7 +80,7 @@ export class Router {
     )
   }
 
-  async query(params: MachineVerbs['machines.query'][0], head: CallHead): Promise<MachineAnswer> {
+  async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineAnswer> {
     const left = countdown(this.#world.clock, head)
     return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
       this.#world.ask(node, 'query', { ...params, isLastResort }, left()),

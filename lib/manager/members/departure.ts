@@ -7,7 +7,7 @@ import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { CallHead } from '../../contract/call.js'
-import type { ControlVerbs } from '../../contract/control.js'
+import type { Params } from '../../contract/control.js'
 import type { Membership } from '../../dispatcher/index.js'
 import { softwareOf } from '../../model/level.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -29,7 +29,7 @@ export interface DepartureWorld {
   readonly store: Pick<Store, 'view' | 'submit'>
   /** The leader, if it is reachable. */
   leaderNode(): string | undefined
-  forward(node: string, verb: 'nodes.remove', params: ControlVerbs['nodes.remove'][0], head: CallHead): Promise<unknown>
+  forward(node: string, verb: 'nodes.remove', params: Params<'nodes.remove'>, head: CallHead): Promise<unknown>
 }
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */

@@ -2,16 +2,8 @@ import { SkeinBug } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Rounds } from '../../base/rounds.js'
-import {
-  authorize,
-  type Credentials,
-  type Identity,
-  type LinkSide,
-  mustRenew,
-  outdatedClient,
-  refuseToAsk,
-  type Trust,
-} from '../../security/index.js'
+import { authorize, refuseToAsk } from '../../contract/authorize.js'
+import { type Credentials, type Identity, type LinkSide, mustRenew, outdatedClient, type Trust } from '../../security/index.js'
 import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../wire/index.js'
 import { type Established, Handshake, type LinkPurpose, type Self, type Step } from './handshake.js'
 import { afterFairly, judgeSilence } from './lateness.js'
@@ -29,9 +21,9 @@ export interface LinkHost {
   /** The final admission check, after authentication. A returned error refuses the link and is sent to the other end. */
   admit(identity: Identity, instance: string, version: number): SkeinError | undefined
   readonly handlers: RpcHandlers
-  /** Who may call what. Default: the table of `security/authorize`. */
+  /** Who may call what. Default: `contract/authorize`. */
   readonly authorize?: typeof authorize
-  /** Which calls may be sent to which roles. Default: `security/refuseToAsk`. */
+  /** Which calls may be sent to which roles. Default: `contract/authorize`. */
   readonly refuseToAsk?: typeof refuseToAsk
   onRaftFrame(from: string, frame: Uint8Array): void
   /** Receives a gossip or SWIM message from a cluster member. */
@@ -120,8 +112,8 @@ export class Link implements RpcLink {
       link: this,
       handlers: host.handlers,
       authorize: (verb) => {
-        const reach = (host.authorize ?? authorize)(this.identity.role, verb)
-        return reach instanceof SkeinError ? reach : this.#refuseOutdated()
+        const scope = (host.authorize ?? authorize)(this.identity.role, verb)
+        return scope instanceof SkeinError ? scope : this.#refuseOutdated()
       },
       refuseToAsk: (verb) => (host.refuseToAsk ?? refuseToAsk)(this.identity.role, verb, host.credentials.role),
       clock: options.clock,

@@ -1,4 +1,6 @@
 import { type ErrorCode, type ErrorDetail, messageOf, SkeinError } from '../../base/errors.js'
+import { firstReleaseOf } from '../../base/version.js'
+import { methods } from '../../contract/authorize.js'
 import { encode } from '../../wire/index.js'
 
 /** An error as it travels. */
@@ -25,8 +27,11 @@ export function errorFromWire(code: string, message: string, detail: unknown, me
   const words = message.slice(0, messageMaxChars)
   if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', words, { method })
   // The caller adds the remedy, because the older release that sends this error does not.
-  if (code === 'ERR_SKEIN_UNKNOWN_METHOD' && method.startsWith('control.') && !words.endsWith(upgradeAdvice))
-    return new SkeinError(code, `${words}; ${upgradeAdvice}`, { method })
+  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !words.endsWith(upgradeAdvice) ? methods.get(method)?.level : undefined
+  if (level !== undefined)
+    return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${words}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {
+      method,
+    })
   // Unknown codes from a newer peer pass too. Callers compare codes as strings, and the detail is only displayed.
   const known = code as ErrorCode
   return new SkeinError(known, words, (typeof detail === 'object' && detail !== null ? detail : {}) as ErrorDetail[ErrorCode])

@@ -2,9 +2,11 @@ import { SkeinBug, unreachable } from '../../base/assert.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
+import { isControl, laneOf } from '../../contract/authorize.js'
+import type { CallLane } from '../../contract/define.js'
 import type { Identity, LinkRole, LinkSide } from '../../security/index.js'
 import { badMessage, countValues } from '../../wire/index.js'
-import { CallBudget, type Lane, laneOf } from './call-budget.js'
+import { CallBudget } from './call-budget.js'
 import { Inlet, Outlet } from './flow.js'
 import { afterFairly, noAnswer } from './lateness.js'
 import { errorFromWire, errorToWire } from './remote-errors.js'
@@ -87,7 +89,7 @@ export interface RpcWorld {
 
 interface Outgoing {
   readonly method: string
-  readonly lane: Lane
+  readonly lane: CallLane
   readonly channel: CallChannel
   readonly itemValuesMax: number
   /** Settles a `call` or `up`. A `stream` reports its outcome through its inlet. */
@@ -100,7 +102,7 @@ interface Outgoing {
 
 interface Incoming {
   readonly method: string
-  readonly lane: Lane
+  readonly lane: CallLane
   readonly sizeBytes: number
   /** The channel of the request and its reply. */
   readonly channel: CallChannel
@@ -278,7 +280,7 @@ export class Rpc {
     if (linkMax === undefined || bytes.length <= controlValuesMax || this.#world.link.identity.role === 'newcomer') return false
     const head = headOfCall(bytes)
     if (head === undefined || this.#isOurs(head.id) || this.#incoming.has(head.id)) return false
-    const limit = head.method.startsWith('control.') ? controlValuesMax : linkMax
+    const limit = isControl(head.method) ? controlValuesMax : linkMax
     const size = countValues(bytes)
     if (size === undefined || size <= limit) return false
     const words = `${head.method}: ${size} values in one request, at most ${limit}; send less at a time`
@@ -288,7 +290,7 @@ export class Rpc {
   }
 
   get #asksForLists(): boolean {
-    return [...this.#outgoing.values()].some(({ method }) => method.startsWith('control.'))
+    return [...this.#outgoing.values()].some(({ method }) => isControl(method))
   }
 
   /** Ends every call with the error; handlers' signals fire. */
@@ -408,7 +410,7 @@ export class Rpc {
     void this.#run(id, call, method, () => handler(params, context))
   }
 
-  #refusal(method: string, lane: Lane, sizeBytes: number): SkeinError | undefined {
+  #refusal(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
     if (this.#served.isFull(lane, this.#world.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
     if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooMuch()
     return this.#world.authorize(method)

@@ -5,7 +5,8 @@ import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
-import { channelOf } from '../../contract/control.js'
+import { methodOf } from '../../contract/authorize.js'
+import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
@@ -37,15 +38,13 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
       for await (const line of pool.stream(to, 'agent.logs', { task, request }, { signal, itemValuesMax: lineValuesMax }))
         yield readLogLine(line)
     },
-    forward: async (to, verb, params, { requestId, deadlineMs, signal, by, who }) =>
-      (await pool.call(
-        to,
-        `control.${verb}`,
-        { params, requestId, deadlineMs, forwarded: true, ...(who !== undefined && { who }), ...(by !== undefined && { by }) },
-        { deadlineMs, channel: channelOf(verb), ...(signal && { signal }) },
-      )) as never,
-    forwardStream: (to, verb, params, signal) =>
-      pool.stream(to, `control.${verb}`, { params, forwarded: true }, { ...(signal && { signal }) }) as AsyncIterable<never>,
+    async forward(to, verb, params, head) {
+      const { deadlineMs, signal } = head
+      const options = { deadlineMs, channel: channelOf(verb), ...(signal && { signal }) }
+      return (await pool.call(to, methodOf(verb), callEnvelope(params, head, 'forwarded'), options)) as never
+    },
+    forwardStream: (to, verb, params, signal, principal) =>
+      pool.stream(to, methodOf(verb), streamEnvelope(params, principal, 'forwarded'), { ...(signal && { signal }) }) as never,
   }
 }
 

@@ -5,7 +5,9 @@ import { isOneOf, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { askManagers } from '../../client/connection/ask-managers.js'
+import { methodOf } from '../../contract/authorize.js'
 import type { Cluster } from '../../contract/cluster.js'
+import { callEnvelope } from '../../contract/envelope.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Status } from '../../contract/status.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -45,12 +47,12 @@ export async function checkLeave(peer: Pick<Cluster, 'nodes' | 'clusterStatus'> 
 
 /** Removes a worker's record, or confirms that a manager has removed its own. Returns the reason if that failed. Never rejects. */
 export async function removeOwnNode({ node, clock, random, pool, managers }: LeaveWorld): Promise<unknown> {
-  const call = { params: { ref: node }, requestId: makeId(random), deadlineMs: removeWithinMs, forwarded: false }
+  const call = callEnvelope({ ref: node }, { requestId: makeId(random), deadlineMs: removeWithinMs }, 'direct')
   const addresses = managers.filter((each) => each.node !== node).map(({ address }) => address)
   try {
     await askManagers(
       { pool, node, addresses, what: 'leave', timeoutMs: removeWithinMs, clock, random, signal: undefined },
-      (link) => link.call('control.nodes.leave', call, { deadlineMs: removeWithinMs }),
+      (link) => link.call(methodOf('nodes.leave'), call, { deadlineMs: removeWithinMs }),
     )
     return undefined
   } catch (error) {

@@ -5,9 +5,11 @@
 import { once, setMaxListeners } from 'node:events'
 import { SkeinError } from '../../base/errors.js'
 import { isInconclusive } from '../../client/connection/link-caller.js'
-import { readVerbs, streamVerbs, unknownOutcome, type Verb, verbs } from '../../contract/control.js'
+import { methodOf } from '../../contract/authorize.js'
+import { isStream, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
+import { callEnvelopeSchema } from '../../contract/envelope.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
-import { readEnvelope } from '../rpc/envelope.js'
+import { read } from '../rpc/read-parameters.js'
 
 type Context = Parameters<RpcHandler>[1]
 
@@ -19,8 +21,10 @@ export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: Abor
     handlers.set(method, (value, context) => early((each) => handler(value, each), context, value))
     opened.addEventListener('abort', () => handlers.set(method, handler), { once: true })
   }
-  for (const verb of verbs) wrap(`control.${verb}`, (run, context, value) => earlyCall(run, context, opened, verb, value))
-  for (const verb of streamVerbs) wrap(`control.${verb}`, (run, context) => earlyStream(run, context, opened))
+  for (const verb of verbNames) {
+    if (isStream(verb)) wrap(methodOf(verb), (run, context) => earlyStream(run, context, opened))
+    else wrap(methodOf(verb), (run, context, value) => earlyCall(run, context, opened, verb, value))
+  }
   wrap('join.credential', refuseEarly)
 }
 
@@ -38,7 +42,8 @@ async function earlyCall(run: Run, context: Context, opened: AbortSignal, verb: 
     return await run(context)
   } catch (error) {
     // The first run may have reached a leader.
-    throw readVerbs.has(verb) || !isInconclusive(error) ? error : unknownOutcome(verb, readEnvelope(envelope).requestId, error)
+    if (traitsOf(verb).effect === 'read' || !isInconclusive(error)) throw error
+    throw unknownOutcome(verb, read(callEnvelopeSchema, envelope).requestId, error)
   }
 }
 

@@ -2,8 +2,8 @@
 
 import type { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
-import type { LinkCaller } from '../../client/connection/link-caller.js'
 import { Ingress } from '../../ingress/index.js'
+import type { Gate } from '../../manager/control/gate.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Identity } from '../../security/index.js'
@@ -21,14 +21,14 @@ import { installHandlers } from '../rpc/peer-handlers.js'
 import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
 
-export async function startLinks(peer: PeerState, relay: LinkCaller): Promise<void> {
+export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
     manager: () => peer.manager,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),
     clock: peer.clock,
-    relay,
+    gate,
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => started(peer.ingress, 'ingress'),
     meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),

@@ -3,6 +3,7 @@
 import { Agent } from '../../agent/index.js'
 import { deferred } from '../../base/deferred.js'
 import { systemRandom } from '../../base/system.js'
+import type { ControlCaller } from '../../contract/control.js'
 import type { Coordinator } from '../../coordination/index.js'
 import { driverDirOf } from '../../drivers/driver-dir.js'
 import type { AppEvents } from '../app-events.js'
@@ -12,7 +13,6 @@ import { describeNode } from '../host/describe-node.js'
 import { HealthMeter } from '../host/health-meter.js'
 import { freeDiskBytes } from '../host/system-world.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
-import type { OwnCaller } from '../local-caller.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
 import { engineStoreHost } from '../rpc/engine-calls.js'
@@ -87,7 +87,7 @@ export async function startControlFileEarly(peer: PeerState): Promise<void> {
   if (peer.manager?.store.view().cluster !== undefined) await peer.keyWork?.startControlFile()
 }
 
-export async function startAgent(peer: PeerState, caller: OwnCaller, fail: (error: unknown) => Promise<void>): Promise<void> {
+export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (error: unknown) => Promise<void>): Promise<void> {
   const [pool, gossip] = [peer.thePool(), peer.theGossip()]
   const finder = new SessionFinder({
     node: peer.id,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ControlVerbs } from '../../../lib/contract/control.js'
+import type { Result } from '../../../lib/contract/control.js'
 import { ControlServer } from '../../../lib/manager/control/control-server.js'
 import type { ControlWorld } from '../../../lib/manager/control/world.js'
 import { nodesBytesMax, nodesMax } from '../../../lib/model/node.js'
@@ -54,10 +54,10 @@ t.test('the largest possible node list fits in one message', async (t) => {
     }),
   }
   const server = new ControlServer(world as unknown as ControlWorld)
-  const list: ControlVerbs['nodes.list'][1] = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
+  const list: Result<'nodes.list'> = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
   t.equal(list.items.length, nodesMax)
   t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a long list omits the health of workers')
-  const one: ControlVerbs['nodes.get'][1] = await server.carryOut(
+  const one: Result<'nodes.get'> = await server.carryOut(
     'nodes.get',
     { ref: list.items[0]?.id ?? '' },
     { requestId: 'r', deadlineMs: 1_000 },

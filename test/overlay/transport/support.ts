@@ -2,6 +2,7 @@ import type { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { authorize } from '../../../lib/contract/authorize.js'
 import {
   type Identity,
   type LinkEvent,
@@ -13,7 +14,7 @@ import {
   type Transport,
   WsTransport,
 } from '../../../lib/overlay/transport/index.js'
-import { authorize, type CertifiedRole, type Credentials } from '../../../lib/security/index.js'
+import type { CertifiedRole, Credentials } from '../../../lib/security/index.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 
 export const random = seededRandom(42)

@@ -1,7 +1,10 @@
 import t from 'tap'
-import { readEnvelope } from '../../../lib/peer/rpc/envelope.js'
+import { callEnvelopeSchema } from '../../../lib/contract/envelope.js'
+import { read } from '../../../lib/peer/rpc/read-parameters.js'
 
-t.test('an envelope of four fields is checked as strictly as any other', async (t) => {
+const readEnvelope = (value: unknown) => read(callEnvelopeSchema, value)
+
+t.test('a malformed envelope is refused', async (t) => {
   const good = { params: {}, requestId: 'r', deadlineMs: 1, forwarded: false }
   t.same(readEnvelope(good), good)
   const faults = [{ requestId: '' }, { requestId: 'r'.repeat(129) }, { deadlineMs: 0 }, { deadlineMs: 4e6 }, { forwarded: 1 }]

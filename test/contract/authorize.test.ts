@@ -1,17 +1,19 @@
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { streamVerbs, verbs } from '../../lib/contract/control.js'
+import { authorize, authorizeNode, methods, refuseToAsk } from '../../lib/contract/authorize.js'
+import { verbNames } from '../../lib/contract/control.js'
 import { installHandlers } from '../../lib/peer/rpc/peer-handlers.js'
-import { authorize, authorizeNode, type Identity, type LinkRole, permissions, refuseToAsk } from '../../lib/security/index.js'
+import type { Identity, LinkRole } from '../../lib/security/index.js'
 
+const names = [...methods.keys()]
 const roles: readonly LinkRole[] = ['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']
 const allowed = (role: LinkRole, verb: string): boolean => typeof authorize(role, verb) === 'string'
 
 t.test('the permission table lists exactly the verbs that peers handle', async (t) => {
   const handlers = new Map<string, never>()
   installHandlers(handlers as never, {} as never)
-  t.strictSame([...handlers.keys()].sort(), Object.keys(permissions).sort())
-  for (const verb of [...verbs, ...streamVerbs]) t.ok(permissions[`control.${verb}`], verb)
+  t.strictSame([...handlers.keys()].sort(), names.toSorted())
+  for (const verb of verbNames) t.ok(methods.get(`control.${verb}`), verb)
 })
 
 t.test('an unlisted verb is denied to every role', async (t) => {
@@ -30,7 +32,7 @@ t.test('a worker’s key reads, uses keys and acts on its own node; it operates 
     'join.renew',
   ]
   for (const verb of may) t.ok(allowed('worker', verb), verb)
-  const mayNot = Object.keys(permissions).filter((verb) =>
+  const mayNot = names.filter((verb) =>
     /services\.(create|replace|scale|remove)|nodes\.(label|remove)|secrets|configs|invite|rotate|raft|agent/.test(verb),
   )
   t.ok(mayNot.length >= 10)
@@ -46,9 +48,8 @@ t.test('a worker’s key reads, uses keys and acts on its own node; it operates 
 })
 
 t.test('an app has at most a worker’s rights, a newcomer may only join, and a returning node may only renew', async (t) => {
-  for (const verb of Object.keys(permissions))
-    if (verb.startsWith('control.') && allowed('app', verb)) t.ok(allowed('worker', verb), verb)
-  const rights = (role: LinkRole): string[] => Object.keys(permissions).filter((verb) => allowed(role, verb))
+  for (const verb of names) if (verb.startsWith('control.') && allowed('app', verb)) t.ok(allowed('worker', verb), verb)
+  const rights = (role: LinkRole): string[] => names.filter((verb) => allowed(role, verb))
   t.strictSame(rights('newcomer').sort(), ['join.credential', 'join.join', 'join.managers', 'join.meet'])
   t.strictSame(rights('returning').sort(), ['join.managers', 'join.renew', 'join.trust'])
   t.strictSame(rights('demoted').sort(), ['join.managers', 'join.renew', 'join.trust'])
@@ -68,8 +69,8 @@ t.test('an operator may call operator verbs but not peer verbs', async (t) => {
 
 t.test('a non-manager is only sent calls that its own key would permit', async (t) => {
   const code = (role: LinkRole, verb: string): string | undefined => refuseToAsk(role, verb, 'operator')?.code
-  for (const verb of [...Object.keys(permissions), 'not.there']) t.equal(code('manager', verb), undefined, verb)
-  const asked = Object.keys(permissions).filter((verb) => code('worker', verb) === undefined)
+  for (const verb of [...names, 'not.there']) t.equal(code('manager', verb), undefined, verb)
+  const asked = names.filter((verb) => code('worker', verb) === undefined)
   const relayed = asked.filter((verb) => verb.startsWith('control.'))
   t.same(
     asked.filter((verb) => !relayed.includes(verb)),

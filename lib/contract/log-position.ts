@@ -1,5 +1,4 @@
 /** Resumes followed logs after a leader change. The new request overlaps the old, and duplicate lines are dropped. Pure. */
-import type { LogLine, LogRequest } from '../../contract/logs.js'
 
 /** A resumed request starts this long before the newest line, because node clocks differ and lines arrive with delays. */
 const overlapMs = 30_000
@@ -13,27 +12,33 @@ interface Reached {
   repeats: number | undefined
 }
 
+interface Place {
+  readonly task: string
+  readonly stream: string
+  readonly at: Date
+}
+
 /** A reader's position in followed logs. */
-export class LogPosition {
-  readonly #request: LogRequest
+export class LogPosition<Request extends { readonly tail?: number; readonly sinceMs?: number }> {
+  readonly #request: Request
   readonly #reached = new Map<string, Reached>()
   #newestMs: number | undefined
 
-  constructor(request: LogRequest) {
+  constructor(request: Request) {
     this.#request = request
   }
 
   /** The request that starts or resumes the stream. */
-  request(): LogRequest {
+  request(): Request {
     if (this.#newestMs === undefined) return this.#request
     for (const each of this.#reached.values()) each.repeats = each.count
     // `tail` applies only to the first request.
     const { tail: _, ...request } = this.#request
-    return { ...request, sinceMs: Math.max(request.sinceMs ?? 0, this.#newestMs - overlapMs) }
+    return { ...request, sinceMs: Math.max(request.sinceMs ?? 0, this.#newestMs - overlapMs) } as Request
   }
 
   /** False for a line that the reader has already received. */
-  isNew({ task, stream, at }: Pick<LogLine, 'task' | 'stream' | 'at'>): boolean {
+  isNew({ task, stream, at }: Place): boolean {
     const atMs = at.getTime()
     const key = `${task} ${stream}`
     const reached = this.#reached.get(key)

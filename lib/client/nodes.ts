@@ -1,0 +1,28 @@
+/** The public `nodes`. */
+
+import { signalOf } from '../contract/call-options.js'
+import type { Node, Nodes } from '../contract/nodes.js'
+import type { Calls } from './calls.js'
+import { requestDrain } from './drain.js'
+
+export function nodesOver({ caller, warnings, checkWait, call, done }: Calls): Nodes {
+  return {
+    get: (ref, o) => call('nodes.get', { ref }, o),
+    list: (o) => call('nodes.list', {}, o),
+    checkHosts: ({ node, ...o } = {}) =>
+      call('hosts.check', node === undefined ? {} : { ref: node }, { deadlineMs: 60_000, ...o }, { name: 'nodes.checkHosts' }),
+    async drain(ref, o, ...extra) {
+      warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
+      checkWait('nodes.drain', o)
+      const drain = (): Promise<Node> => requestDrain(caller, ref, o)
+      const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
+      return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
+    },
+    pause: (ref, o) => call('nodes.availability', { ref, availability: 'pause' }, o, { name: 'nodes.pause' }),
+    activate: (ref, o) => call('nodes.availability', { ref, availability: 'active' }, o, { name: 'nodes.activate' }),
+    label: (ref, labels, o) => call('nodes.label', { ref, labels }, o),
+    promote: (ref, o) => call('nodes.role', { ref, role: 'manager' }, o, { name: 'nodes.promote' }),
+    demote: (ref, o) => call('nodes.role', { ref, role: 'worker' }, o, { name: 'nodes.demote' }),
+    remove: async (ref, o) => void (await call('nodes.remove', { ref, force: o?.force ?? false }, o, { own: ['force'] })),
+  }
+}

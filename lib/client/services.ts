@@ -1,0 +1,104 @@
+/** The public `services`. */
+
+import { isSkeinError } from '../base/errors.js'
+import { retry } from '../base/retry.js'
+import type { WaitingCall } from '../contract/call.js'
+import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../contract/call-options.js'
+import type { Service } from '../contract/service-state.js'
+import { holdMsMax } from '../model/http-route.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { ServicePlan } from '../model/service-plan.js'
+import { type Calls, filterOf, followOptions, waiting } from './calls.js'
+import { converge } from './follow/converge.js'
+import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
+import type { PlainCalls } from './workflow.js'
+
+/** Attempts that `services.update` makes when the spec is changed concurrently. */
+const updateTriesMax = 10
+
+export function servicesOver({ caller, clock, warnings, checkWait, call, done, logs }: Calls): PlainCalls['services'] {
+  /** Like `done`, but reads the service again after waiting. */
+  const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
+    const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
+    return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
+  }
+  const services: PlainCalls['services'] = {
+    create: (spec, o) => changed(o, () => call('services.create', { spec }, o, waiting)),
+    ensure: (spec, o) => changed(o, () => call('services.ensure', { spec }, o, waiting)),
+    get: (ref, o) => call('services.get', { ref }, o),
+    list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
+    async remove(ref, o) {
+      headOf('services.remove', o, waiting.own)
+      // Wait by id, because a new service may reuse the name. If this removal is a retry, the service may already be gone.
+      const id = o?.wait === true ? await idIfAny(services.get(ref, withoutRequestId(o))) : undefined
+      const service = id ?? ref
+      await done(
+        o,
+        () => call('services.remove', { ref: service }, o, waiting),
+        () => ({ type: 'removed', service }),
+      )
+    },
+    replace: (ref, spec, version, o) =>
+      changed(o, () =>
+        call('services.replace', { ref, spec, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }) }, o, {
+          own: ['wait', 'takeFrom'],
+        }),
+      ),
+    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
+    restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
+    async hold(ref, o) {
+      warnings.bareNumber('services.hold', o, 'forMs')
+      return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
+    },
+    release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
+    update: (ref, change, o) =>
+      changed(o, async () => {
+        headOf('services.update', o, waiting.own)
+        checkWait('services.update', o)
+        const attempt = async (): Promise<Service> => {
+          const { spec, version, id } = await services.get(ref, withoutRequestId(o))
+          // Each attempt is a different write, so it gets a fresh request id.
+          return await call('services.replace', { ref: id, spec: change(spec) as ServiceSpec, version }, withoutRequestId(o))
+        }
+        return await retry(attempt, (error, retries) => {
+          if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+        })
+      }),
+    rollback: (ref, o) =>
+      changed(o, () => {
+        warnings.bareNumber('services.rollback', o, 'to')
+        const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
+        return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+      }),
+    async versions(ref, o) {
+      const { items, stale } = await call('rollouts.versions', { ref }, o, { name: 'services.versions' })
+      return stale === true ? items.map((item) => ({ ...item, stale })) : items
+    },
+    pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
+    resumeRollout: (ref, o) =>
+      changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
+    plan: async (spec, o) =>
+      (await call('rollouts.plan', { specs: [spec], missing: 'refuse' }, o, { name: 'services.plan' })).items[0] as ServicePlan,
+    planAll: async (specs, o) =>
+      (await call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })).items,
+    apply: async ({ spec, version }, o) =>
+      await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
+    converge(ref, o = {}, ...extra) {
+      warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
+      refuseUnknown('services.converge', o, followOptions, sharedOptions)
+      return converge(caller, clock, ref, o)
+    },
+    logs: (ref, o, ...extra) => logs('services.logs', { service: ref }, o, extra),
+    endpoints: (ref, o) => call('services.endpoints', { ref }, o),
+  }
+  return services
+}
+
+async function idIfAny(found: Promise<Service>): Promise<string | undefined> {
+  try {
+    return (await found).id
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,70 @@
+/** What surrounds a verb's parameters on a link. */
+import * as v from 'valibot'
+import { parseHostPort } from '../base/host-port.js'
+import { certifiedRoles, type Identity } from '../security/index.js'
+import { type CallHead, deadlineMsMax, requestIdCharsMax } from './call.js'
+import { traitsOf, type Verb } from './control.js'
+import type { Principal } from './principal.js'
+
+/** A manager that passes a call on vouches for its caller in these fields. From any other sender they are ignored. */
+const vouched = {
+  role: v.optional(v.picklist(certifiedRoles)),
+  by: v.optional(v.pipe(v.string(), v.maxLength(64))),
+  who: v.optional(v.pipe(v.string(), v.maxLength(128))),
+}
+
+export const callEnvelopeSchema = v.object({
+  params: v.unknown(),
+  requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
+  deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
+  /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
+  forwarded: v.boolean(),
+  ...vouched,
+})
+
+export const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()), ...vouched })
+
+export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
+
+type Hop = 'direct' | 'forwarded'
+
+/** Earlier releases ignore the fields that end in `?`. See `wire/known-fields`. */
+export function callEnvelope(params: unknown, { requestId, deadlineMs, by, principal }: CallHead, hop: Hop): object {
+  const node = principal?.node ?? by
+  return {
+    params,
+    requestId,
+    deadlineMs,
+    forwarded: hop === 'forwarded',
+    ...(node !== undefined && { by: node }),
+    ...marked(principal),
+  }
+}
+
+export function streamEnvelope(params: unknown, principal: Principal | undefined, hop: Hop): object {
+  const node = principal?.node
+  return { params, forwarded: hop === 'forwarded', ...(node !== undefined && { 'by?': node }), ...marked(principal) }
+}
+
+function marked(principal: Principal | undefined): object | undefined {
+  if (principal === undefined) return undefined
+  const { role, name } = principal
+  return { 'role?': role, ...(name !== undefined && { 'who?': name }) }
+}
+
+/**
+ * The caller of a verb that arrived on a link. Clients share a token and have no name, so their host stands in for one. A manager
+ * before release 0.5.0 does not pass the role on; it has authorised the call itself.
+ */
+export function principalOf(
+  { role, node }: Pick<Identity, 'role' | 'node'>,
+  remote: string,
+  said: Pick<ControlEnvelope, keyof typeof vouched>,
+): Principal {
+  if (role === 'manager') return { role: said.role ?? role, node: said.by, name: said.who ?? node }
+  return role === 'worker' ? { role, node, name: node } : { role, name: `${role} at ${parseHostPort(remote)?.host ?? remote}` }
+}
+
+export function channelOf(verb: Verb): 'session' | 'rpc' {
+  return traitsOf(verb).lane === 'upkeep' ? 'session' : 'rpc'
+}

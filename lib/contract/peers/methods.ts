@@ -1,0 +1,51 @@
+/** The methods that peers call on each other, apart from the control verbs. */
+import type { CallLane } from '../define.js'
+import { accesses, type Scopes } from '../principal.js'
+
+export interface Method {
+  readonly scopes: Scopes
+  /** Default `other`. */
+  readonly lane?: CallLane | undefined
+  /** Who may be asked, apart from managers. Calls to managers carry secrets, roots and assignments. */
+  readonly alsoAsks?: 'workers' | 'anybody'
+}
+
+const peers = { manager: 'any', worker: 'any' } as const
+const managers = { manager: 'any' } as const
+const session = { scopes: peers, lane: 'upkeep' } as const
+const relay = { scopes: managers, lane: 'upkeep' } as const
+const agent = { scopes: managers, alsoAsks: 'anybody' } as const
+
+export const peerMethods: Readonly<Record<string, Method>> = {
+  // Newcomers, and members that ask for another certificate.
+  'join.join': { scopes: { newcomer: 'any' } },
+  'join.meet': { scopes: { newcomer: 'any' } },
+  'join.credential': { scopes: { ...peers, newcomer: 'any' } },
+  'join.managers': { scopes: { ...accesses.everybody, newcomer: 'any', returning: 'any', demoted: 'any' }, alsoAsks: 'anybody' },
+  'join.renew': { scopes: { manager: 'own', worker: 'own', returning: 'own', demoted: 'own' }, lane: 'upkeep' },
+  'join.trust': { scopes: { ...peers, returning: 'any', demoted: 'any' }, lane: 'upkeep' },
+
+  // A worker's session with any manager. The node id comes from the link, never from the payload.
+  'session.open': session,
+  'session.beat': session,
+  'session.assignments': session,
+  'session.report': session,
+  'session.leave': session,
+  // Session calls relayed by a follower, which vouches for the worker's identity.
+  'relay.open': relay,
+  'relay.beats': relay,
+  'relay.assignments': relay,
+  'relay.report': relay,
+  'relay.leave': relay,
+
+  // The key of a tunnel, through which one node passes connections to the tasks of another.
+  'ingress.ticket': { scopes: peers, alsoAsks: 'workers' },
+
+  // From managers to any node, and between managers.
+  'agent.engine': agent,
+  'agent.logs': agent,
+  'agent.proxy': agent,
+  'agent.task': agent,
+  'machine.call': { scopes: managers },
+  'raft.snapshot': { scopes: managers },
+}

@@ -1,0 +1,96 @@
+/** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
+import { SkeinError } from '../../base/errors.js'
+import { authorize, authorizeNode, methodOf } from '../../contract/authorize.js'
+import type { CallHead } from '../../contract/call.js'
+import {
+  type AnyVerb,
+  type ControlCaller,
+  type Params,
+  type Result,
+  type StreamVerb,
+  traitsOf,
+  type Verb,
+} from '../../contract/control.js'
+import { isOperator, type Principal } from '../../contract/principal.js'
+import { readParams } from '../../contract/read-params.js'
+import type { ControlServer } from './control-server.js'
+
+export interface GateWorld {
+  /** Undefined on a worker, and while a manager starts. */
+  server(): ControlServer | undefined
+  /** Passes a call on to a manager, whose gate checks it again. */
+  readonly relay: ControlCaller
+  /** Routes the calls of this process, which may switch between its own manager and the relay. */
+  readonly own: ControlCaller
+}
+
+/** Where a call comes from: this process, a link, or a manager that takes this peer for the leader. */
+export type Origin = 'process' | 'link' | 'forwarded'
+
+export class Gate {
+  readonly #world: GateWorld
+
+  constructor(world: GateWorld) {
+    this.#world = world
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the verb's own errors */
+  async call<V extends Verb>(
+    origin: Origin,
+    verb: V,
+    given: unknown,
+    head: CallHead & { readonly principal: Principal },
+  ): Promise<Result<V>> {
+    const params = admit(verb, given, head.principal)
+    const { server, relay, own } = this.#world
+    if (origin === 'process') return await own.call(verb, params, head)
+    const here = server()
+    if (here === undefined) return await relay.call(verb, params, head)
+    return await (origin === 'forwarded' ? here.carryOut(verb, params, head) : here.call(verb, params, head))
+  }
+
+  /** Throws as `call` does, when the stream is first read. */
+  async *stream<V extends StreamVerb>(
+    origin: Origin,
+    verb: V,
+    given: unknown,
+    signal: AbortSignal | undefined,
+    principal: Principal,
+  ): AsyncGenerator<Result<V>> {
+    const request = [verb, admit(verb, given, principal), signal, principal] as const
+    const { server, relay, own } = this.#world
+    if (origin === 'process') return yield* own.stream(...request)
+    const here = server()
+    if (here === undefined) return yield* relay.stream(...request)
+    yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
+  }
+
+  /** The caller for this process. A manager has an operator's rights, unless a call asks to count as its node's. */
+  callerAs(self: () => { readonly role: 'manager' | 'worker'; readonly node: string }): ControlCaller {
+    const principalOf = (by: string | undefined): Principal => {
+      const { role, node } = self()
+      return { role, node: role === 'worker' ? node : by, name: node }
+    }
+    const { stopping } = this.#world.own
+    return {
+      ...(stopping && { stopping }),
+      call: (verb, params, head) => this.call('process', verb, params, { ...head, principal: principalOf(head.by) }),
+      stream: (verb, params, signal) => this.stream('process', verb, params, signal, principalOf(undefined)),
+    }
+  }
+}
+
+/** Returns the parameters with which the principal may call the verb. Pure. */
+function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal): Params<V> {
+  const method = methodOf(verb)
+  // The role comes first, so that a caller without access learns nothing from the validation.
+  const scope = authorize(principal.role, method)
+  if (scope instanceof SkeinError) throw scope
+  const params = readParams(verb, given)
+  const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
+  const refusal = scope === 'own' ? authorizeNode(principal, method, ref) : undefined
+  if (refusal !== undefined) throw refusal
+  if (traitsOf(verb).access !== 'restricted' || isOperator(principal)) return params
+  // A worker that relays a client's call has already named the client's role.
+  return { ...params, restrictedTo: restrictedTo ?? principal.role }
+}

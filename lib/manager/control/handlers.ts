@@ -1,0 +1,23 @@
+/** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
+import type { AnyVerb, Params, Result, StreamVerb } from '../../contract/control.js'
+import type { Principal } from '../../contract/principal.js'
+
+/** What a handler knows about its call. */
+export interface CallContext {
+  readonly principal: Principal
+  /** Makes a retried write apply exactly once. */
+  readonly requestId: string
+  readonly deadlineMs: number
+  readonly signal?: AbortSignal
+}
+
+export interface StreamContext {
+  readonly principal: Principal
+  readonly signal: AbortSignal | undefined
+}
+
+export type Handlers<Verbs extends AnyVerb> = {
+  readonly [V in Verbs]: V extends StreamVerb
+    ? (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
+    : (params: Params<V>, context: CallContext) => Promise<Result<V>>
+}

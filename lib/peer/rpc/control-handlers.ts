@@ -1,0 +1,49 @@
+/** Brings the verbs that arrive on links to the gate. */
+import { methodOf } from '../../contract/authorize.js'
+import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
+import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
+import type { Gate } from '../../manager/control/gate.js'
+import type { Manager } from '../../manager/index.js'
+import type { RpcHandler } from '../../overlay/transport/index.js'
+import { outdatedClient } from '../../security/index.js'
+import { read } from './read-parameters.js'
+
+export interface ControlHandlerWorld {
+  readonly gate: Gate
+  /** Undefined on a worker. */
+  manager(): Manager | undefined
+}
+
+export function installControlHandlers(handlers: Map<string, RpcHandler>, world: ControlHandlerWorld): void {
+  for (const verb of verbNames)
+    handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, world) : callHandler(verb, world))
+}
+
+function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHandler {
+  const traits = traitsOf(verb)
+  const { isBrief, token } = traits.effect === 'write' ? traits : {}
+  return async (value, context) => {
+    const { identity, link } = context
+    const envelope = read(callEnvelopeSchema, value)
+    const { params, requestId, deadlineMs, forwarded } = envelope
+    const own = manager()
+    const signal = isBrief && own?.leading ? undefined : context.signal
+    const head = { requestId, deadlineMs, principal: principalOf(identity, link.remote, envelope), ...(signal && { signal }) }
+    const answer = await gate.call(forwarded ? 'forwarded' : 'link', verb, params, head)
+    if (token === undefined || identity.role !== 'operator' || own === undefined) return answer
+    // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
+    await own.confirm(deadlineMs).catch((error: unknown) => {
+      throw token === 'replaced' ? unknownOutcome(verb, requestId, error) : error
+    })
+    if (!link.isStillBelieved) throw outdatedClient()
+    return answer
+  }
+}
+
+function streamHandler(verb: StreamVerb, { gate }: ControlHandlerWorld): RpcHandler {
+  return (value, { identity, link, signal }) => {
+    const envelope = read(streamEnvelopeSchema, value)
+    const principal = principalOf(identity, link.remote, envelope)
+    return gate.stream(envelope.forwarded ? 'forwarded' : 'link', verb, envelope.params, signal, principal)
+  }
+}
