@@ -1,5 +1,6 @@
-// Runs every check and test, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
+// Runs the checks and tests of a suite, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
+// `--all-seeds` plays every seed of the long simulations, as a file that is named by its path does.
 // `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
 // `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
@@ -11,7 +12,8 @@ import { parseArgs } from 'node:util'
 import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
-import { isInSuite, kindOf, longest, onEachEngine, solitary, suites } from './test/suites.mjs'
+import { Progress } from './test/progress.mjs'
+import { batchOf, isInSuite, kindOf, longest, onEachEngine, solitary, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -30,74 +32,73 @@ const packageChecks = [
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]
 
-/** At most two: a container may have fewer processors than it sees, and clusters in real time disturb each other. */
-const processors = Math.min(2, availableParallelism())
-
-const counts = { passed: 0, failed: 0, skipped: 0 }
-const seconds = new Map()
 const { positionals: asked, values } = parseArgs({
   allowPositionals: true,
   options: {
+    'all-seeds': { type: 'boolean' },
     engine: { type: 'string' },
     node: { type: 'string', multiple: true, default: [] },
-    suite: { type: 'string', default: 'all' },
+    suite: { type: 'string', default: 'main' },
     times: { type: 'boolean' },
   },
 })
 if (!suites.includes(values.suite)) throw new Error(`--suite: expected one of ${suites.join(', ')}, got ${values.suite}`)
-const checks = { all: [...lints, ...packageChecks], quick: lints }[values.suite] ?? []
+const isWhole = asked.length === 0
+const checks = (isWhole && { main: [...lints, ...packageChecks], quick: lints }[values.suite]) || []
+const otherEngine = values.engine && resolve(values.engine)
+
+/** At most two: a container may have fewer processors than it sees, and clusters in real time disturb each other. */
+const processors = Math.min(2, availableParallelism())
+/** A file that waits needs about a third of a processor, and half of one if it runs engines. */
+const waitingMax = processors * (isWhole && values.suite === 'main' ? 3 : 2)
+
+const progress = new Progress()
+/** The reason of each skipped test. */
+const skips = []
 const ending = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
-    console.log(`${signal}: ending what runs`)
+    progress.say(`${signal}: ending what runs`)
     ending.abort()
     await endAllContained()
     process.exit(1)
   })
 }
-if (await check('types check and the build is made', process.execPath, 'scripts/build.mjs', '--if-stale')) {
-  const startedAt = performance.now()
-  const files =
-    asked.length > 0
-      ? asked.map((path) => relative(tests, path))
-      : inOrder(testFiles()).filter((file) => isInSuite(values.suite, nameOf(file)))
-  const pure = files.filter((file) => isInSuite('quick', nameOf(file)))
-  const batches = asked.length > 0 ? pure.map((file) => [file]) : byFolder(pure)
-  const last = files.filter((file) => solitary.includes(nameOf(file)))
-  const alone = files.filter((file) => !pure.includes(file) && !last.includes(file)).map((file) => [file])
-  const jobs = [...alone, ...batches].map((batch) => testJob(batch))
-  // The longest check is as long as a long file of tests.
-  if (asked.length === 0)
-    jobs.splice(longest.length, 0, ...checks.map((each) => ({ kind: 'computes', run: () => check(...each) })))
-  const again = values.engine === undefined ? [] : files.filter((file) => onEachEngine.includes(nameOf(file)))
-  jobs.splice(
-    Math.min(alone.length, longest.length),
-    0,
-    ...again.map((file) => testJob([file], undefined, resolve(values.engine))),
-  )
-  const versions = values.node.map((version) => ({ version, program: otherNode(version) }))
-  jobs.push(...versions.flatMap((each) => batches.map((batch) => testJob(batch, each))))
-  await runInLanes(jobs, processors, ending.signal)
-  for (const file of last)
-    if (!ending.signal.aborted) await testJob([file], undefined, values.engine && resolve(values.engine)).run()
-  const slowest = [...seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
-  console.log(
-    `${files.length} test files in ${secondsSince(startedAt)} s; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`,
-  )
-} else {
-  console.log('tests not run: the build failed')
+if (await check('types check and the build is made', process.execPath, 'scripts/build.mjs', '--if-stale')) await runTests()
+else progress.say('tests not run: the build failed')
+progress.end()
+for (const reason of new Set(skips)) progress.say(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
+const { passed, failed, skipped } = progress.counts
+progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
+process.exit(failed === 0 ? 0 : 1)
+
+async function runTests() {
+  const names = isWhole ? allNames().filter((name) => isInSuite(values.suite, name)) : asked.map(nameOf)
+  const together = names.filter((name) => !solitary.includes(name))
+  const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
+  const jobs = [
+    ...checks.map((each) => ({ name: each[0], kind: 'computes', run: () => check(...each) })),
+    ...batches(together).map((batch) => testJob(batch)),
+    ...batches(again).map((batch) => testJob(batch, { engine: otherEngine, label: 'second engine: ' })),
+  ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
+  const pure = batches(together.filter((name) => isInSuite('quick', name)))
+  for (const version of pure.length > 0 ? values.node : []) {
+    const node = otherNode(version)
+    jobs.push(...pure.map((batch) => testJob(batch, { node, label: `node ${version}: ` })))
+  }
+  const last = batches(names.filter((name) => solitary.includes(name)))
+  progress.total = progress.seconds.size + jobs.length + last.length
+  await runInLanes(jobs, { processors, waitingMax }, ending.signal)
+  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine, limitMs: 600_000 }).run()
+  const slowest = [...progress.seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
+  progress.say(`${names.length} test files in ${progress.elapsed}; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`)
 }
-const skipped = counts.skipped > 0 ? `, ${counts.skipped} skipped` : ''
-console.log(`${counts.passed} passed, ${counts.failed} failed${skipped}`)
-process.exit(counts.failed === 0 ? 0 : 1)
 
 async function check(name, command, ...args) {
-  const startedAt = performance.now()
-  const { code, output } = await runCommand(command, args)
-  counts[code === 0 ? 'passed' : 'failed']++
-  console.log(`${code === 0 ? 'ok' : 'FAILED'}  ${name} (${secondsSince(startedAt)} s)`)
-  if (code !== 0) console.log(output)
-  return code === 0
+  const { failed, output } = await progress.during(name, () => runCommand(command, args))
+  progress.say(`${failed ? 'FAILED' : 'ok'}  ${name} (${progress.seconds.get(name)} s)`)
+  if (failed) progress.say(output)
+  return !failed
 }
 
 async function runCommand(command, args) {
@@ -109,7 +110,7 @@ async function runCommand(command, args) {
     })
   }
   const { end } = await ended
-  return { code: end, output: output || String(end) }
+  return { [end === 0 ? 'passed' : 'failed']: 1, output: output || String(end) }
 }
 
 /** Resolves to the path of the program; to undefined when it cannot be had, which counts as a failure. */
@@ -117,70 +118,69 @@ async function otherNode(version) {
   try {
     return await installNode(version)
   } catch (error) {
-    counts.failed++
-    console.log(`FAILED  ${error.message}`)
+    progress.counts.failed++
+    progress.say(`FAILED  ${error.message}`)
     return undefined
   }
 }
 
-function byFolder(files) {
-  const folders = new Set(files.map((file) => topFolder(file)))
-  return [...folders].map((folder) => files.filter((file) => topFolder(file) === folder))
-}
-
-function topFolder(file) {
-  return file.split('/')[0]
+/** Groups the files into `{ name, members }`, each for one process. */
+function batches(names) {
+  const groups = new Map()
+  for (const name of names) {
+    const key = isWhole ? batchOf(name) : name
+    groups.set(key, [...(groups.get(key) ?? []), name])
+  }
+  return [...groups].map(([name, members]) => ({ name, members }))
 }
 
 /**
- * Runs the files in one process.
- * @param other `{ version, program }` of another Node than this one.
- * @param engine The directory of another `dockerd` than the installed one.
+ * @param options.node A promise of the path of another Node than this one.
+ * @param options.engine The directory of another `dockerd` than the installed one.
+ * @param options.label Tells this run of the files from their usual one.
  */
-function testJob(files, other, engine) {
-  const [file] = files
-  const isBatch = files.length > 1
-  const isSolitary = solitary.includes(nameOf(file))
-  const paths = files.map((each) => join(tests, each))
-  const name = `${engine === undefined || isSolitary ? '' : 'second engine: '}${other === undefined ? '' : `node ${other.version}: `}${isBatch ? `${topFolder(file)}/*` : nameOf(file)}`
-  const run = async () => {
-    const node = other === undefined ? process.execPath : await other.program
-    if (node === undefined) return
-    const startedAt = performance.now()
-    const { passed, failed, skipped, words } = await runTapFile(name, isBatch ? 'scripts/test/batch.mjs' : paths[0], {
-      node,
-      ...(isSolitary && { limitMs: 600_000 }),
-      args: isBatch || other !== undefined ? [`${topFolder(file)}-${other?.version ?? 'own'}`] : [],
-      variables: { SKEIN_TEST_FILES: paths.join(delimiter), ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }) },
-    })
-    seconds.set(name, secondsSince(startedAt))
-    if (values.times) console.log(`${name}: ${seconds.get(name)} s`)
-    counts.passed += passed
-    counts.failed += failed
-    counts.skipped += skipped
-    if (failed > 0) console.log(`\n${words}`)
+function testJob({ name, members }, { node = process.execPath, engine, label = '', limitMs } = {}) {
+  const paths = members.map((each) => join(tests, `${each}.test.js`))
+  const title = `${label}${name}`
+  const isBatch = members.length > 1
+  const options = {
+    limitMs,
+    args: isBatch || label !== '' ? [title.replace(/\W+/g, '-')] : [],
+    variables: {
+      SKEIN_TEST_FILES: paths.join(delimiter),
+      SKEIN_TEST_SEEDS: isWhole && !values['all-seeds'] ? 'share' : 'all',
+      ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }),
+    },
   }
-  return { kind: kindOf(nameOf(file)), run }
+  const run = async () => {
+    const { failed, words, reasons } = await progress.during(title, async () => {
+      const program = await node
+      if (program === undefined) return { reasons: [] }
+      return runTapFile(title, isBatch ? 'scripts/test/batch.mjs' : paths[0], { ...options, node: program })
+    })
+    skips.push(...reasons)
+    if (values.times) progress.say(`${title}: ${progress.seconds.get(title)} s`)
+    if (failed > 0) progress.say(`\n${words}`)
+  }
+  return { name, kind: kindOf(members[0]), run }
 }
 
-function nameOf(file) {
-  return file.replace(/\.test\.js$/, '')
+/** Takes the path of a compiled file or of its source. */
+function nameOf(path) {
+  return relative(path.endsWith('.ts') ? 'test' : tests, path).replace(/\.test\.[jt]s$/, '')
 }
 
 /** Lists the sources, because dist/ still holds the files that were moved or removed since an earlier build. */
-function testFiles() {
+function allNames() {
   const paths = readdirSync('test', { recursive: true }).filter((path) => path.endsWith('.test.ts'))
-  return paths.map((path) => path.replace(/ts$/, 'js')).sort()
-}
-
-/** The longest, then the rest. */
-function inOrder(files) {
-  const first = longest.map((name) => `${name}.test.js`)
-  const gone = first.find((file) => !files.includes(file))
+  const names = paths.map((path) => nameOf(join('test', path))).sort()
+  const gone = longest.find((name) => !names.some((each) => batchOf(each) === name))
   if (gone !== undefined) throw new Error(`${gone} is named among the longest in scripts/test/suites.mjs, and is not there`)
-  return [...first, ...files.filter((file) => !first.includes(file))]
+  return names
 }
 
-function secondsSince(startMs) {
-  return Math.round((performance.now() - startMs) / 100) / 10
+/** The checks, whose failures should show early, then the longest, then the rest. */
+function rankOf(name) {
+  if (checks.some(([each]) => each === name)) return -1
+  return longest.includes(name) ? longest.indexOf(name) : longest.length
 }

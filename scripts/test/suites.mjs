@@ -1,7 +1,8 @@
 // Says which test files belong to which suite, and how each file uses the machine. A name is a path below test/, or its beginning.
 
-/** Suites that `npm test` leaves out, because they test the tests, the benchmarks or the prose rather than the product. */
+/** Suites that `npm test` leaves out. `system` needs more than Node; the others test the tests, the benchmarks or the prose. */
 const separate = {
+  system: ['system/', 'drill/drill'],
   mutants: ['raft/mutants', 'sim/mutants'],
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
@@ -22,6 +23,9 @@ const waiting = [
   'system/',
   'raft/autopilot/',
 ]
+
+/** The short files of each of these folders share a process, as the pure files of every folder do. */
+const batched = ['cli/', 'drivers/docker/', 'overlay/datagram/']
 
 /** Files that compute, but use real disks, timers, processes or the repository. */
 const impure = [
@@ -100,12 +104,19 @@ export const onEachEngine = [
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
 export const solitary = ['drill/drill']
 
-export const suites = ['all', 'quick', ...Object.keys(separate)]
+export const suites = ['main', 'quick', ...Object.keys(separate)]
 
 export function isInSuite(suite, name) {
   if (suite in separate) return isAmong(separate[suite], name)
   if (isAmong(Object.values(separate).flat(), name)) return false
-  return suite === 'all' || !isAmong([...waiting, ...impure, ...simulations], name)
+  return suite === 'main' || !isAmong([...waiting, ...impure, ...simulations], name)
+}
+
+/** The name of the process that runs this file. Loading tap and lib/ costs a second, which is more than most files take. */
+export function batchOf(name) {
+  const folder = batched.find((start) => name.startsWith(start))
+  if (folder !== undefined) return `${folder}*`
+  return isInSuite('quick', name) && name.includes('/') ? `${name.split('/')[0]}/*` : name
 }
 
 export function kindOf(name) {

@@ -1,5 +1,6 @@
 // Runs one file of tests as a process of its own and counts its results.
-import { readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { SourceMap } from 'node:module'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Parser } from 'tap-parser'
@@ -12,7 +13,8 @@ const TAP_LIMIT_SECONDS = 240
 const STDERR_MAX = 4_000
 
 /**
- * Resolves to `{ passed, failed, skipped, words }`; `words` tells what failed, each failure with its path of names.
+ * Resolves to `{ passed, failed, skipped, reasons, words }`. `reasons` says why each test was skipped, and `words` tells what
+ * failed, each failure with its path of names.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
  * @param options.args Arguments for the file: tap names its temporary directories after them, so that the file can run twice at once.
  * @param options.variables Further environment variables.
@@ -27,8 +29,8 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
     TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
   }
-  const { child, killGroup, ended } = startContained(node, ['--enable-source-maps', path, ...args], { env })
-  const counts = { passed: 0, failed: 0, skipped: 0 }
+  const { child, killGroup, ended } = startContained(node, [path, ...args], { env })
+  const counts = { passed: 0, failed: 0, reasons: [] }
   const words = []
   const parser = new Parser()
   watchTests(parser, [name], counts, words)
@@ -50,7 +52,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
   if (end !== 0) removeFixtures(path)
   // Failures outside any test: a file that crashed, left a handle open or holds no test.
   const isEmpty = end === 0 && results.count === 0 && results.plan.skipReason === 'no tests found'
-  if (results.plan.skipAll && !isEmpty) counts.skipped++
+  if (results.plan.skipAll && !isEmpty) counts.reasons.push(results.plan.skipReason || name)
   if (late !== undefined) {
     counts.failed = Math.max(1, counts.failed)
     words.push(
@@ -62,7 +64,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
   }
   if (counts.failed > 0 && left.length > 0) words.push(`${name} left processes, which were killed:\n${left.join('\n')}`)
   if (counts.failed > 0 && stderr !== '') words.push(`${name} said last:\n${stderr}`)
-  return { ...counts, words: words.join('\n') }
+  return { ...counts, skipped: counts.reasons.length, words: inSources(words.join('\n')) }
 }
 
 /** Counts the innermost tests (those whose children are assertions, not tests), and notes what failed. */
@@ -73,7 +75,7 @@ function watchTests(parser, path, counts, words) {
     watchTests(child, [...path, child.name], counts, words)
   })
   parser.on('assert', (result) => {
-    if (result.skip) counts.skipped++
+    if (result.skip) counts.reasons.push(result.skip === true ? result.name : result.skip)
     if (!result.ok && !result.todo && !result.skip && (children === 0 || result.name === 'timeout!')) {
       words.push(`not ok: ${[...path, result.name].join(' > ')}\n${describe(result.diag)}`)
     }
@@ -112,6 +114,18 @@ function removeFixtures(path) {
 }
 
 function describe({ diff, found, wanted, at, stack, message } = {}) {
-  const text = JSON.stringify({ message, found, wanted, at, stack }, undefined, 2)
+  const place = at && `${at.fileName}:${at.lineNumber}:${at.columnNumber}`
+  const text = JSON.stringify({ message, found, wanted, at: place, stack }, undefined, 2)
   return `${diff ?? ''}\n${text.slice(0, 2_000)}`
+}
+
+/** Turns places in dist/ into places in the sources. With `--enable-source-maps` every test that passes would pay for that too. */
+function inSources(text) {
+  return text.replace(/dist\/([\w./-]+)\.js:(\d+):(\d+)/g, (place, file, line, column) => {
+    const path = `dist/${file}.js.map`
+    if (!existsSync(path)) return place
+    const found = new SourceMap(JSON.parse(readFileSync(path, 'utf8'))).findEntry(line - 1, column - 1)
+    if (found.originalSource === undefined) return place
+    return `${join(dirname(path), found.originalSource)}:${found.originalLine + 1}:${found.originalColumn + 1}`
+  })
 }
