@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { startContained } from './contained.mjs'
 
@@ -10,6 +11,7 @@ import { startContained } from './contained.mjs'
 const LIMIT_MS = 300_000
 /** Tap's own limit, unless a file sets another. It is shorter, so that tap can report which test hangs. */
 const TAP_LIMIT_SECONDS = 240
+const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
 const STDERR_MAX = 4_000
 
 /**
@@ -29,7 +31,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
     TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
   }
-  const { child, killGroup, ended } = startContained(node, [path, ...args], { env })
+  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, path, ...args], { env })
   const counts = { passed: 0, failed: 0, reasons: [] }
   const words = []
   const parser = new Parser()

@@ -1,5 +1,4 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,7 +7,7 @@ import { exitCodes } from '../../lib/cli/exit-codes.js'
 import { fakeWorld, run } from './fake-world.js'
 
 const noPipes = process.platform === 'win32' && 'no named pipes here'
-const cli = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const cli = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
 /** A directory with a named pipe in it. */
 function withPipe(t: { testdir(files: Readonly<Record<string, never>>): string }, name: string): string {
@@ -56,17 +55,6 @@ t.test('a process that waits for a pipe ends by its time limit', { skip: noPipes
   t.equal(signal, null, 'it did not have to be killed')
   t.equal(status, exitCodes.timedOut, stderr)
 })
-
-t.test(
-  'process substitution is a pipe whose writer may be gone already',
-  { skip: !existsSync('/bin/bash') && 'no bash' },
-  (t) => {
-    const words = `sleep 0 | true; "$0" "$1" stack deploy shop --connect skein://x@127.0.0.1:1 --timeout 60s -c <(printf 'services: {a: {comand: x}}')`
-    const { stderr } = spawnSync('/bin/bash', ['-c', words, process.execPath, cli], { encoding: 'utf8', timeout: 60_000 })
-    t.match(stderr, /unknown key; did you mean `command`/)
-    t.end()
-  },
-)
 
 /** Lets the fake clock go on until the command has said that it waits for this file. */
 async function saysWaiting(world: ReturnType<typeof fakeWorld>, name: string): Promise<void> {

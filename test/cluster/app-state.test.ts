@@ -17,7 +17,7 @@ const worker = await startPeer(t, { name: 'w1', timing, join: workerUrl })
 const [operator, app] = [await connect(managerUrl), await connect(workerUrl)]
 t.teardown(() => Promise.all([operator.stop(), app.stop()]))
 
-const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 const skein = async (...args: string[]) =>
   (await promisify(execFile)(process.execPath, [main, ...args, '--connect', managerUrl])).stdout
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()

@@ -26,7 +26,7 @@ const client = await connect(await a.invite('worker'))
 t.teardown(() => client.stop())
 
 async function skein(...args: string[]): Promise<string> {
-  const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
   return (await promisify(execFile)(process.execPath, [main, ...args, '--dir', dir])).stdout
 }
 

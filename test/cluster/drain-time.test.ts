@@ -11,7 +11,8 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type ServiceSpec } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { converged, deploy, unusedPort } from '../support/reach.js'
-import { get, selfSigned } from '../support/web.js'
+import { selfSigned } from '../support/self-signed.js'
+import { get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')

@@ -8,7 +8,8 @@ import { findSafety } from '../../lib/client/doctor/safety.js'
 import { createPeer, type Peer, type Route } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { deploy, unusedPort } from '../support/reach.js'
-import { get, selfSigned } from '../support/web.js'
+import { selfSigned } from '../support/self-signed.js'
+import { get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')

@@ -3,54 +3,12 @@ import { Agent } from 'node:http'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { WebSocket } from 'ws'
-import { silentLogger } from '../../lib/base/logger.js'
-import { createPeer, type Peer, type Route } from '../../lib/index.js'
 import { certificateFault, renewalMs, validityOf } from '../../lib/manager/http/certificates.js'
-import { acmeSecretName } from '../../lib/model/http-route.js'
 import { eventually } from '../support/engine.js'
-import { hasPebble, startPebble } from '../support/pebble.js'
-import { converged, deploy, unusedPort } from '../support/reach.js'
-import { begin, get, selfSigned, sendRaw, webTask } from '../support/web.js'
-
-if (process.platform !== 'linux') {
-  t.plan(0, 'needs loopback addresses other than 127.0.0.1')
-  process.exit()
-}
-t.setTimeout(600_000)
-
-/** The task runs on `near`, so requests to `far` pass a tunnel. */
-const [near, far] = ['127.0.28.1', '127.0.28.2']
-const [httpPort, httpsPort, acmePort] = [await unusedPort(), await unusedPort(), await unusedPort()]
-const shared = { httpPort, httpsPort, logger: silentLogger }
-const a = await createPeer({
-  ...shared,
-  name: 'a',
-  listen: `${near}:0`,
-  acme: { directory: `https://127.0.0.1:${acmePort}/dir` },
-})
-const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, join: await a.invite('worker') })
-t.teardown(async () => {
-  for (const peer of [b, a]) await peer.stop({ timeoutMs: 0 })
-})
-
-const http = (host: string, path = '/') => `http://${host}:${httpPort}${path}`
-const https = (host: string, path = '/') => `https://${host}:${httpsPort}${path}`
-const web = (path = '/') => http('web.test', path)
-const serves = (...args: Parameters<typeof get>) =>
-  eventually(`${args[1]} answers`, () =>
-    get(...args).then(
-      (answer) => answer.status === 200 && answer,
-      () => undefined,
-    ),
-  )
-const counted = (peer: Peer, name: string) =>
-  eventually(`${name} is counted`, () => peer.metrics()[`skein_ingress_${name}_total`])
-const broken = async (url: string) => (await a.why(url, { address: far })).broken
-const routes: Route[] = [{ host: 'web.test' }, { host: '*.apps.test', path: '/api', stripPath: true, bodyBytesMax: 10 }]
-const addRoutes = (...more: Route[]) => a.services.update('web', (spec) => ({ ...spec, routes: [...routes, ...more] }))
-const task = { ...webTask, health: { tcp: {}, timeoutMs: 60_000, startPeriodMs: 120_000, startIntervalMs: 100 } }
-
-await deploy(a, { name: 'web', task, routes, placement: { constraints: [`node.id == ${a.id}`] }, update: { monitorMs: 200 } })
+import { converged, deploy } from '../support/reach.js'
+import { selfSigned } from '../support/self-signed.js'
+import { begin, get, sendRaw } from '../support/web.js'
+import { a, addRoutes, b, broken, counted, far, http, httpPort, https, httpsPort, near, serves, task, web } from './http-site.js'
 
 for (const node of [near, far]) {
   await serves(node, web())
@@ -156,21 +114,6 @@ t.test('HTTPS takes its certificate from a secret', async (t) => {
 t.test('why names an authority that cannot be reached', async (t) => {
   await addRoutes({ host: 'early.test', tls: 'acme' })
   t.ok(await eventually('the order fails', async () => (await broken(https('early.test')))?.text.includes('cannot be reached')))
-  await addRoutes()
-})
-
-t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs pebble' }, async (t) => {
-  const pebble = await startPebble(t.testdir(), acmePort, httpPort, { 'auto.test': far })
-  t.teardown(pebble.stop)
-  // An unusable certificate is replaced in the same way as one that is due.
-  await a.secrets.create({ name: acmeSecretName('auto.test'), data: 'outdated' })
-  const ordered: Route[] = ['/', '/two'].map((path) => ({ host: 'auto.test', path, tls: 'acme' }))
-  await addRoutes(...ordered)
-  for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
-  t.equal(pebble.orders(), 1)
-  await addRoutes(...ordered, { host: 'lost.test', tls: 'acme' })
-  await eventually('why names the refusal', async () => (await broken(https('lost.test')))?.text.includes('refused the order'))
-  t.equal(pebble.orders(), 2)
   await addRoutes()
 })
 

@@ -1,33 +1,27 @@
-import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/base/system.js'
+import { ManualClock } from '../../lib/testing/manual-clock.js'
 
-/** A clock that runs several times faster, timers included. All timeouts shrink in proportion. */
-export class HurriedClock implements Clock {
-  readonly #times: number
-  readonly #from = { nowMs: systemClock.now(), wallMs: systemClock.wallMs() }
+const stepMs = 5
+/** A longer turn of the event loop counts as this long. */
+const turnMsMax = 20
 
+/**
+ * A clock that runs several times faster, timers included. All timeouts shrink in proportion. It slows down when the process
+ * cannot keep up, because a busy machine would otherwise miss the shrunken timeouts.
+ */
+export class HurriedClock extends ManualClock {
   /** @param times milliseconds of this clock to one of the machine's */
   constructor(times: number) {
-    this.#times = times
+    super({ wallStartMs: Date.now() })
+    let lastMs = performance.now()
+    setInterval(() => {
+      const nowMs = performance.now()
+      const passedMs = Math.min(nowMs - lastMs, turnMsMax)
+      lastMs = nowMs
+      this.advance(Math.round(passedMs * times))
+    }, stepMs).unref()
   }
 
-  now(): number {
-    return this.#from.nowMs + this.#passedMs()
-  }
-
-  wallMs(): number {
-    return Math.floor(this.#from.wallMs + this.#passedMs())
-  }
-
-  after(delayMs: number, act: () => void): () => void {
-    return systemClock.after(delayMs / this.#times, act)
-  }
-
-  every(periodMs: number, act: () => void): () => void {
-    return systemClock.every(periodMs / this.#times, act)
-  }
-
-  #passedMs(): number {
-    return (systemClock.now() - this.#from.nowMs) * this.#times
+  override wallMs(): number {
+    return Math.floor(super.wallMs())
   }
 }

@@ -24,7 +24,7 @@ async function converged(name: string): Promise<void> {
 }
 
 function skein(...args: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> {
-  const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
   return new Promise((resolve) => {
     execFile(process.execPath, [main, '--dir', dir, ...args], (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, stdout, stderr }),

@@ -8,7 +8,7 @@ import type { Ready } from '../chaos/peer-process.js'
 import type { ClockJump } from '../chaos/shiftable-clock.js'
 import { freshDir, quick, type Teardown } from './support.js'
 
-const peerFile = fileURLToPath(new URL('../chaos/peer-process.js', import.meta.url))
+const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
 
 /** A peer as a process of its own, which can sleep. */
 export class Laptop {

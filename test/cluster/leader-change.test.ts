@@ -17,7 +17,7 @@ process.once('disconnect', () => process.exit())
 `
 
 t.test('killing the leader marks no worker down and restarts no task', { timeout: 180_000 }, async (t) => {
-  const index = new URL('../../lib/index.js', import.meta.url).href
+  const index = new URL('../../npm/index.js', import.meta.url).href
   const args = ['--input-type=module', '-e', founder, index, freshDir(t), JSON.stringify(timing)]
   const first = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   t.teardown(() => first.kill('SIGKILL'))

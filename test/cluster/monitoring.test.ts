@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process'
 import { connect } from 'node:net'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
@@ -25,17 +24,6 @@ t.test('every peer reports its own metrics, and only the leader those of the clu
   t.match(all, /^skein_raft_commit_seconds_count [1-9]/m)
   t.match(all, /^skein_raft_peer_match_index\{raft_id="\d+"\} \d/m)
 })
-
-t.test(
-  'promtool has no complaint',
-  { skip: spawnSync('promtool', ['--version']).status !== 0 && 'needs promtool' },
-  async (t) => {
-    for (const input of await scrape()) {
-      const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })
-      t.strictSame([status, stdout + stderr], [0, ''])
-    }
-  },
-)
 
 t.test('bad settings and unknown paths are refused', async (t) => {
   await t.rejects(createPeer({ monitoring: { listen: first.monitoring!.address } }), { code: 'ERR_SKEIN_PORT_IN_USE' })

@@ -151,7 +151,7 @@ t.test('an announced app is reached by its name', async (t) => {
 })
 
 t.test("SKEIN_SVC_ leads to the stack's own service, and outlasts the proxy", async (t) => {
-  const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
   await promisify(execFile)(process.execPath, [main, '--dir', dir, 'stack', 'deploy', '-c', 'stack.json', '--detach', 'shop'], {
     cwd,
   })

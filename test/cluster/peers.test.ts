@@ -29,7 +29,7 @@ t.test('one process alone is a cluster', async (t) => {
 
 t.test('a process that asked with connect() ends by itself after stop()', { timeout: 60_000 }, async (t) => {
   const peer = await startPeer(t, { name: 'solo' })
-  const script = `import { connect } from ${JSON.stringify(new URL('../../lib/index.js', import.meta.url).href)}
+  const script = `import { connect } from ${JSON.stringify(new URL('../../npm/index.js', import.meta.url).href)}
     const cluster = await connect(process.argv[1])
     const changes = cluster.watch()[Symbol.asyncIterator]()
     const change = changes.next()

@@ -12,7 +12,7 @@ const dir = freshDir(t)
 export const files = freshDir(t)
 export const peer = await startPeer(t, { dir, drivers: [processDriver()] })
 export const { services } = peer
-const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
 /** `words` are split at spaces, and `more` are passed as they are. */
 export function skein(words: string, ...more: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> {

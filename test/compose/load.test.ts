@@ -71,10 +71,14 @@ t.test('a stack file, its .env and its configs may each be a pipe', { skip: noPi
   t.equal(Buffer.from(stack.configs[0]?.data ?? []).toString(), pipes['app.conf'])
 })
 
-t.test('a file without permission says so', { skip: process.getuid?.() === 0 && 'root reads everything' }, async (t) => {
+t.test('a file without permission says so', async (t) => {
   const file = join(t.testdir({ 'stack.yaml': 'services: {}' }), 'stack.yaml')
   await chmod(file, 0o000)
-  await t.rejects(loadStack(file, { stack: 'shop' }), { code: 'ERR_SKEIN_INVALID_STACK', message: /permission denied/ })
+  // Root reads everything, so under root the test switches to another user.
+  const own = process.geteuid?.() ?? 0
+  process.seteuid?.(own === 0 ? 65534 : own)
+  const loading = loadStack(file, { stack: 'shop' }).finally(() => process.seteuid?.(own))
+  await t.rejects(loading, { code: 'ERR_SKEIN_INVALID_STACK', message: /permission denied/ })
 })
 
 t.test('a stack name must be a valid prefix for service names', async (t) => {

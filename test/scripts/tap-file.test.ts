@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { until } from '../../bench/raft/cluster.js'
 import { readProcess } from '../../lib/cli/demo/processes.js'
 
@@ -8,9 +8,10 @@ interface Outcome {
   readonly passed: number
   readonly failed: number
   readonly skipped: number
+  readonly reasons: readonly string[]
   readonly words: string
 }
-type RunTapFile = (name: string, path: string, o: { readonly limitMs: number }) => Promise<Outcome>
+type RunTapFile = (name: string, path: string, o?: { readonly limitMs: number }) => Promise<Outcome>
 
 const script = new URL('../../../scripts/test/tap-file.mjs', import.meta.url).href
 const { runTapFile } = (await import(script)) as { readonly runTapFile: RunTapFile }
@@ -43,3 +44,33 @@ t.test('a file of tests that hangs is ended with all that it started, and the wo
   for (const pid of left.pids) await until(`process ${pid} is gone`, () => readProcess(pid) === undefined, 5_000)
   t.notOk(existsSync(left.dir), 'its temporary directory is gone')
 })
+
+async function outcomeOf(t: Test, body: string): Promise<Outcome> {
+  const dir = t.testdir({ 'one.test.mjs': `import t from ${JSON.stringify(import.meta.resolve('tap'))}\n${body}` })
+  return await runTapFile('one', join(dir, 'one.test.mjs'))
+}
+
+for (const stray of ['setImmediate(() => { throw new Error("astray") })', 'void Promise.reject(new Error("astray"))'])
+  t.test(`an error that nobody catches fails the file, and is shown: ${stray}`, async (t) => {
+    const wait = 'await new Promise((resolve) => setTimeout(resolve, 1))'
+    const { failed, words } = await outcomeOf(t, `t.test('a', async (t) => { ${wait}; ${stray}; ${wait}; ${wait}; t.pass() })`)
+    t.ok(failed > 0)
+    t.match(words, 'astray')
+  })
+
+t.test(
+  'tests that run together are counted one by one, a skip gives its reason, and places are those of the sources',
+  async (t) => {
+    const documents = JSON.stringify(import.meta.resolve('../documents.js'))
+    const outcome = await outcomeOf(
+      t,
+      `t.jobs = 4
+    t.test('passes', async (t) => t.pass())
+    t.test('fails', async (t) => t.equal(1, 2))
+    t.test('throws', async () => (await import(${documents})).read('no such page'))
+    t.test('skips', { skip: 'needs a moon' }, async (t) => t.pass())`,
+    )
+    t.match(outcome, { passed: 1, failed: 2, skipped: 1, reasons: ['needs a moon'] })
+    t.match(outcome.words, /not ok: one > fails > should be equal.*test\/documents\.ts:\d+/s)
+  },
+)

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { TestEngine } from './engine.js'
 
-export const cliMain = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+export const cliMain = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
 /** Returns a function that runs a line of words against the peer of `dir`. */
 export function cliOf(dir: string): (line: string) => Promise<{ readonly code: unknown; readonly text: string }> {

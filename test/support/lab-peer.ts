@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import type { TestEngine } from './engine.js'
 
-export const cliFile = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+export const cliFile = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
 export interface LabPeer {
   readonly id: string

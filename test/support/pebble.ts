@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { decode, encode } from 'dns-packet'
 import { eventually } from './engine.js'
 import { unusedPort } from './reach.js'
-import { get, selfSigned } from './web.js'
+import { selfSigned } from './self-signed.js'
+import { get } from './web.js'
 
 export const hasPebble = spawnSync('pebble', ['-h']).error === undefined
 

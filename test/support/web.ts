@@ -1,5 +1,3 @@
-/** A web server to run as a task, a client for it, and certificates. */
-import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type IncomingMessage, request as plain } from 'node:http'
 import { type RequestOptions, request as secure } from 'node:https'
@@ -44,10 +42,4 @@ export function sendRaw(host: string, port: number, bytes: string): Promise<stri
   const socket = connect({ host, port }).on('error', () => undefined) // a refusal may end with a reset
   socket.on('data', (chunk) => chunks.push(chunk)).write(bytes)
   return new Promise((resolve) => socket.on('close', () => resolve(String(Buffer.concat(chunks)))))
-}
-
-/** A key and its self-signed certificate for 3 days. @param names Such as `DNS:a.test,IP:127.0.0.1`. */
-export function selfSigned(names: string): string {
-  const words = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -days 3 -subj /CN=test -addext'
-  return execFileSync('openssl', [...words.split(' '), `subjectAltName=${names}`], { encoding: 'utf8', stdio: 'pipe' })
 }

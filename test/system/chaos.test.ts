@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { checkHistory, parseHistory } from '../../lib/sim/linearizability/index.js'
-import { readChaosArguments } from '../chaos/arguments.js'
 import { faults } from '../chaos/faults/index.js'
 import { type ChaosReport, isGood, runChaos, whyMissing } from '../chaos/run.js'
 
@@ -48,25 +47,4 @@ t.test('the same history fails with one stale read injected', async (t) => {
   t.ok(first, 'it had several values')
   const changed = history.map((each) => (each === last ? { ...each, value: first?.value ?? null } : each))
   t.match(checkHistory(changed), { outcome: 'violated', key: 'k1.0' })
-})
-
-t.test('a command line that makes no sense is refused with the option', async (t) => {
-  t.match(readChaosArguments(['--minutes', '2', '--history', 'h', '--seed', '7']), {
-    minutes: 2,
-    historyFile: 'h',
-    seed: 7,
-    format: 'text',
-  })
-  const bad: readonly [string, readonly string[]][] = [
-    ['--minutes', []],
-    ['--minutes', ['--minutes', '0', '--history', 'h']],
-    ['--minutes', ['--minutes', 'ten', '--history', 'h']],
-    ['--history', ['--minutes', '1']],
-    ['--seed', ['--minutes', '1', '--history', 'h', '--seed', '-1']],
-    ['--seed', ['--minutes', '1', '--history', 'h', '--seed', 'x']],
-    ['--format', ['--minutes', '1', '--history', 'h', '--format', 'yaml']],
-    ['--only', ['--minutes', '1', '--history', 'h', '--only', 'rain']],
-    ['--nemesis', ['--minutes', '1', '--history', 'h', '--nemesis', 'x']],
-  ]
-  for (const [option, args] of bad) t.match(readChaosArguments(args), { error: new RegExp(option) }, args.join(' '))
 })

@@ -34,7 +34,7 @@ t.test('a stack with Traefik labels answers on port 80, and why looks into its c
     drivers: [dockerDriver({ socket: engine.socket })],
   })
   t.teardown(() => peer.stop({ timeoutMs: 0 }))
-  const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
   const skein = (...args: string[]) =>
     new Promise((done) =>
       execFile(process.execPath, [main, ...args, '--dir', dir], (error, out, err) =>

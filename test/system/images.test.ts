@@ -54,7 +54,7 @@ async function startWorker(name: string, { socket }: TestEngine) {
 }
 
 function skein(line: string, input = ''): Promise<{ code: unknown; text: string }> {
-  const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
   return new Promise((resolve) => {
     const args = [main, '--dir', join(dir, 'm'), ...line.split(' ')]
     execFile(process.execPath, args, (error, out, err) => resolve({ code: error?.code ?? 0, text: out + err })).stdin?.end(input)

@@ -16,7 +16,7 @@ import { enterLab, eventually, nodeVolumes, type TestEngine } from '../support/e
 const lab = await enterLab()
 t.setTimeout(900_000)
 const long = { timeout: 600_000 }
-const main = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url))
+const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 const cwd = fileURLToPath(new URL('../../../examples/voting-app', import.meta.url))
 const dir = lab.dir()
 

@@ -13,7 +13,7 @@ import { eventually, freshDir } from '../cluster/support.js'
 t.setTimeout(300_000)
 
 const workers = [1, 2, 3]
-const program = fileURLToPath(new URL('../chaos/peer-process.js', import.meta.url))
+const program = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
 
 async function running(client: Client): Promise<string[]> {
   const { items } = await client.tasks.list({ service: 'stay' })

@@ -13,7 +13,7 @@ import { ask, deploy, echoTask, greet } from '../support/reach.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
-const library = fileURLToPath(new URL('../../lib/index.js', import.meta.url))
+const library = fileURLToPath(new URL('../../npm/index.js', import.meta.url))
 const engine = await lab.startEngine()
 await engine.importBusybox()
 const [near, far] = [lab.here, lab.addMachine()]

@@ -1,13 +1,9 @@
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { runInNewContext } from 'node:vm'
-import { gzipSync } from 'node:zlib'
-import { build } from 'esbuild'
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import { lessons } from '../../lib/web/raft-lab/lessons.js'
@@ -28,43 +24,6 @@ async function pressButton(page: Page, label: string): Promise<void> {
   }
   throw new Error(`Tab does not reach "${label}"`)
 }
-
-t.test('skein/raft/core bundles for a browser and runs without the globals of Node', async (t) => {
-  const contents = `
-    import { RawNode, MemoryStorage, encodeConfChange, decodeConfChange } from 'skein/raft/core'
-    const node = new RawNode({ id: 1, electionTick: 10, heartbeatTick: 1, storage: new MemoryStorage() })
-    node.applyConfChange(decodeConfChange(encodeConfChange({ changes: [{ type: 'v', nodeId: 1 }] })))
-    node.campaign()
-    node.ready()
-    node.advance()
-    globalThis.state = node.status().raftState`
-  const { outputFiles } = await build({
-    stdin: { contents, resolveDir: published },
-    bundle: true,
-    platform: 'browser',
-    write: false,
-    tsconfigRaw: {},
-    logLevel: 'error',
-  })
-  t.equal(runInNewContext(`${outputFiles[0]!.text}; state`, { TextEncoder, TextDecoder }), 'StateLeader')
-})
-
-t.test('all pages together are at most 150 KB compressed', async (t) => {
-  const pages = readdirSync(published).filter((name) => name.endsWith('.html'))
-  t.ok(pages.includes('raft-lab.html'))
-  t.ok(pages.reduce((bytes, name) => bytes + gzipSync(readFileSync(join(published, name))).length, 0) <= 150_000)
-})
-
-t.test('skein lab serves only its page, refuses a taken port, and stops at Ctrl-C', { timeout: 60_000 }, async (t) => {
-  const child = spawn(process.execPath, [...command, '--listen', '127.0.0.1:0'])
-  t.teardown(() => child.kill())
-  const url = new URL(String(await once(child.stdout, 'data')))
-  t.match(await (await fetch(url)).text(), '<title>Raft lab')
-  t.equal((await fetch(new URL('cli.js', url))).status, 404)
-  await t.rejects(skeinLab('--listen', url.host), { code: 2, stderr: /listen: cannot use/ })
-  child.kill('SIGINT')
-  t.same(await once(child, 'exit'), [0, null])
-})
 
 t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-lab-'))

@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
   chmodSync,
@@ -397,28 +397,3 @@ async function until(holds: () => boolean): Promise<void> {
     await sleep(20)
   }
 }
-
-const canMount = isLinux && spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', sharedMemory]).status === 0
-
-t.test(
-  'secrets and configs that a small /dev/shm has no room for are refused with both sizes',
-  { skip: !canMount },
-  async (t) => {
-    const module = new URL('../../../lib/drivers/process/task-files.js', import.meta.url).href
-    const program = `
-    import { existsSync } from 'node:fs'
-    const { TaskFiles } = await import(${JSON.stringify(module)})
-    const files = new TaskFiles('00000000-0000-0000-0000-000000000000', undefined)
-    const configs = new Map([['a', new Uint8Array(900_000)], ['b', new Uint8Array(900_000)]])
-    try { files.write('web.1.1', { secrets: new Map(), configs }) } catch (error) { console.log(error.message) }
-    console.log(existsSync(files.dirOf('web.1.1', 'configs')))
-    await files.close()`
-    const inSmallMemory = 'mount -t tmpfs -o size=1m tmpfs /dev/shm && exec "$0" --input-type=module -e "$1"'
-    const { stdout } = spawnSync('unshare', ['--mount', 'sh', '-c', inSmallMemory, process.execPath, program], {
-      encoding: 'utf8',
-    })
-    const [words, isLeft] = stdout.split('\n')
-    t.match(words, /take 1\.7 MiB, and \/dev\/shm has room for 1\.0 MiB; .*--shm-size/)
-    t.equal(isLeft, 'false', 'what was written of them is gone')
-  },
-)

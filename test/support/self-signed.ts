@@ -1,0 +1,33 @@
+import { generateKeyPairSync, randomInt, sign, X509Certificate } from 'node:crypto'
+import * as der from '../../lib/security/der.js'
+
+const oids = { ecdsaWithSha256: '1.2.840.10045.4.3.2', commonName: '2.5.4.3', altName: '2.5.29.17', constraints: '2.5.29.19' }
+
+/** A key and its self-signed certificate for 3 days, as PEM. @param names Such as `DNS:a.test,IP:127.0.0.1`. */
+export function selfSigned(names: string): string {
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const algorithm = der.sequence(der.oid(oids.ecdsaWithSha256))
+  const subject = der.sequence(der.set(der.sequence(der.oid(oids.commonName), der.utf8String('test'))))
+  const extension = (id: string, ...parts: Buffer[]) => der.sequence(der.oid(id), der.octetString(der.sequence(...parts)))
+  const nowMs = Date.now()
+  const body = der.sequence(
+    der.explicit(0, der.integer(2)), // version 3
+    der.integer(randomInt(1, 2 ** 31)),
+    algorithm,
+    subject,
+    der.sequence(der.time(nowMs), der.time(nowMs + 3 * 86_400_000)),
+    subject,
+    publicKey.export({ format: 'der', type: 'spki' }),
+    der.explicit(
+      3,
+      der.sequence(extension(oids.constraints, der.boolean(true)), extension(oids.altName, ...names.split(',').map(altName))),
+    ),
+  )
+  const certificate = new X509Certificate(der.sequence(body, algorithm, der.bitString(sign('sha256', body, privateKey))))
+  return `${privateKey.export({ format: 'pem', type: 'pkcs8' })}${certificate}`
+}
+
+function altName(name: string): Buffer {
+  const [kind, value = ''] = name.split(':')
+  return kind === 'IP' ? der.implicit(7, Buffer.from(value.split('.').map(Number))) : der.implicit(2, Buffer.from(value))
+}

@@ -1,0 +1,21 @@
+import t from 'tap'
+import type { Route } from '../../lib/index.js'
+import { acmeSecretName } from '../../lib/model/http-route.js'
+import { a, acmePort, addRoutes, broken, far, httpPort, https, near, serves } from '../cluster/http-site.js'
+import { eventually } from '../support/engine.js'
+import { hasPebble, startPebble } from '../support/pebble.js'
+
+t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs pebble' }, async (t) => {
+  const pebble = await startPebble(t.testdir(), acmePort, httpPort, { 'auto.test': far })
+  t.teardown(pebble.stop)
+  // An unusable certificate is replaced in the same way as one that is due.
+  await a.secrets.create({ name: acmeSecretName('auto.test'), data: 'outdated' })
+  const ordered: Route[] = ['/', '/two'].map((path) => ({ host: 'auto.test', path, tls: 'acme' }))
+  await addRoutes(...ordered)
+  for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
+  t.equal(pebble.orders(), 1)
+  await addRoutes(...ordered, { host: 'lost.test', tls: 'acme' })
+  await eventually('why names the refusal', async () => (await broken(https('lost.test')))?.text.includes('refused the order'))
+  t.equal(pebble.orders(), 2)
+  await addRoutes()
+})
