@@ -78,7 +78,7 @@ function watchTests(parser, path, counts, words) {
   })
   parser.on('assert', (result) => {
     if (result.skip) counts.reasons.push(result.skip === true ? result.name : result.skip)
-    if (!result.ok && !result.todo && !result.skip && (children === 0 || result.name === 'timeout!')) {
+    if (!result.ok && !result.todo && !result.skip && !result.closingTestPoint) {
       words.push(`not ok: ${[...path, result.name].join(' > ')}\n${describe(result.diag)}`)
     }
   })
