@@ -114,7 +114,9 @@ export type ErrorCode = keyof ErrorDetail
 /** The one error class of skein: match on `code`, never on class or message. */
 export class SkeinError<Code extends ErrorCode = ErrorCode> extends Error {
   override readonly name = 'SkeinError'
+  /** Says what went wrong. Match on the code, because messages may change. */
   readonly code: Code
+  /** Facts for a program. The fields depend on the code. */
   readonly detail: ErrorDetail[Code]
   constructor(code: Code, message: string, detail: ErrorDetail[Code], options?: ErrorOptions) {
     super(message, options)
@@ -123,7 +125,17 @@ export class SkeinError<Code extends ErrorCode = ErrorCode> extends Error {
   }
 }
 
-/** True for an error of this code, also when two copies of skein are loaded. */
+/**
+ * True for an error of this code, also when two copies of skein are loaded.
+ * @example
+ * import { isSkeinError } from 'skein'
+ *
+ * try {
+ *   await cluster.services.remove('web')
+ * } catch (error) {
+ *   if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+ * }
+ */
 export function isSkeinError<Code extends ErrorCode>(error: unknown, code: Code): error is SkeinError<Code> {
   return error instanceof Error && 'code' in error && error.code === code
 }

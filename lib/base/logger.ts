@@ -1,8 +1,12 @@
 /** A logger with pino's argument order. Only runners log; cores never do. */
 export interface Logger {
+  /** Details that help to follow the peer's work. */
   debug(o: object, msg: string): void
+  /** Ordinary changes, such as an election. */
   info(o: object, msg: string): void
+  /** Trouble that the peer works around, or that needs an operator. */
   warn(o: object, msg: string): void
+  /** Failures. */
   error(o: object, msg: string): void
 }
 

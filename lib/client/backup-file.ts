@@ -5,10 +5,13 @@ import { isError, messageOf, SkeinError } from '../base/errors.js'
 
 /**
  * Writes a backup atomically, readable only by its owner. An existing file stays until the new file is complete and synced.
- * @example await writeBackup('cluster.backup', peer.backup({ passphrase }))
  * @returns its size in bytes
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (not a regular file, or no such directory), ERR_SKEIN_STORAGE (the write
  * failed), and the errors of `backup`
+ * @example
+ * import { writeBackup } from 'skein'
+ *
+ * await writeBackup('cluster.backup', cluster.backup({ passphrase: 'a long passphrase' }))
  */
 export async function writeBackup(file: string, backup: AsyncIterable<Uint8Array>): Promise<number> {
   const target = await targetOf(file)

@@ -23,6 +23,12 @@ import { PutGatherer } from './connection/put-gatherer.js'
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
  * ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
+ * @example
+ * import { connect } from 'skein'
+ *
+ * const client = await connect('skein://TOKEN@10.0.0.1:7470,10.0.0.2:7470')
+ * for (const node of (await client.nodes.list()).items) console.log(node.name, node.state)
+ * await client.stop()
  */
 export async function connect(
   url: string,

@@ -23,6 +23,11 @@ export interface LoadStackOptions {
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem of the files in one message: file, line, key path, remedy;
  *   ERR_SKEIN_INVALID_OPTION for the stack's name, and without a file
  * @see Compose specification; Docker's `stack deploy` for merging, names and labels
+ * @example
+ * import { loadStack } from 'skein/compose'
+ *
+ * const stack = await loadStack(['compose.yaml', 'production.yaml'], { stack: 'shop', env: process.env })
+ * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
   refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read'])

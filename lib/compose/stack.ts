@@ -42,6 +42,11 @@ export interface ParsedStack {
 /**
  * Parses a stack file into service specs and findings. Pure, so references to other files are errors. The specs may be deployed
  * only if `findings.problems` is empty.
+ * @example
+ * import { parseStack } from 'skein/compose'
+ *
+ * const { services, findings } = parseStack('services: { web: { image: nginx } }', { stack: 'shop', dir: '/srv/shop', env: {} })
+ * console.log(findings.problems.length === 0 ? services : findings.problems)
  */
 export function parseStack(
   text: string,

@@ -17,6 +17,7 @@ export interface CertificateAuthority {
     readonly digest: string
     /** Certificates issued by a `retired` root are accepted only for renewal. */
     readonly state: 'trusted' | 'retired'
+    /** When the root expires. */
     readonly notAfter: Date
   }[]
   /** During a rotation, the live nodes that still use a certificate from the old root. */
@@ -31,6 +32,7 @@ export interface Tokens {
 }
 
 export interface Authority {
+  /** Lists the root certificates, the state of a rotation, and the certificates of routes. */
   show(o?: Call): Promise<CertificateAuthority>
   /**
    * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The

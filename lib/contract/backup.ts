@@ -8,6 +8,7 @@ import { bytes } from './schemas.js'
 export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
+  /** Stops the backup with ERR_SKEIN_ABORTED. */
   readonly signal?: AbortSignal
 }
 

@@ -11,8 +11,11 @@ export const requestIdCharsMax = 128
  * at most an hour). A write that misses its deadline may still have been applied.
  */
 export interface Call {
+  /** Ends the call with ERR_SKEIN_ABORTED. A write that was sent may still be applied. */
   readonly signal?: AbortSignal
+  /** Milliseconds from now that the call may take, at most an hour. Default 10,000. */
   readonly deadlineMs?: number
+  /** Makes a write safe to repeat: the same id gives the first outcome. At most 128 characters. Default: a new id. */
   readonly requestId?: string
 }
 
@@ -26,7 +29,10 @@ export interface Call {
  * is still stopping. A failed wait does not undo the change.
  */
 export interface WaitingCall extends Call {
-  /** @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline */
+  /**
+   * Returns when the change is done, not when it is recorded. Default false.
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline
+   */
   readonly wait?: boolean
 }
 

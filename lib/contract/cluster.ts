@@ -30,23 +30,42 @@ import type { Change, Followed, FollowOptions, Goal, WatchOptions } from './watc
 
 /** The cluster, from any peer or client; followers forward to the leader. */
 export interface Cluster extends Topics, Coordination {
+  /** Creates, changes and follows what should run. */
   readonly services: Services
+  /** Deploys and removes the services of Compose files. */
   readonly stacks: Stacks
+  /** The attempts to run a service's replicas: their states, their output, and commands inside them. */
   readonly tasks: Tasks
+  /** Runs a task once. */
   readonly jobs: Jobs
   /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
   why(url: string, o?: Call & { readonly address?: string }): Promise<UrlWhy>
+  /** Lists the nodes, and changes their availability, labels and roles. */
   readonly nodes: Nodes
+  /** Values that only tasks can read. */
   readonly secrets: Secrets
+  /** Files for tasks, which operators can read back. */
   readonly configs: Configs
+  /** The groups in which services find each other by name. */
   readonly networks: Networks
+  /** Builds images, and resolves their tags. */
   readonly images: Images
+  /** The cluster's logins to image registries. */
   readonly registries: Registries
+  /** The data of containers, and the nodes that hold it. */
   readonly volumes: Volumes
+  /** The replicated key-value store. */
   readonly kv: KV
   /**
    * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
    * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
+   * @example
+   * const { items, version } = await cluster.services.list()
+   * console.log(`${items.length} services`)
+   * for await (const change of cluster.watch({ kinds: ['service'], since: version, signal })) {
+   *   if (change.type === 'set') console.log(`${change.object.id} has changed`)
+   *   if (change.type === 'removed') console.log(`${change.was.id} is gone`)
+   * }
    */
   watch(o?: WatchOptions): AsyncIterable<Change>
   /**
@@ -70,19 +89,29 @@ export interface Cluster extends Topics, Coordination {
    * @throws ERR_SKEIN_NOT_FOUND
    */
   doctor(o?: DoctorOptions): Promise<Diagnosis>
-  /** Yields what has happened in the cluster, oldest first. A bounded number of events is kept. */
+  /**
+   * Yields what has happened in the cluster, oldest first. A bounded number of events is kept.
+   * @example
+   * for await (const { at, text } of cluster.events({ follow: true, signal })) console.log(at.toISOString(), text)
+   */
   events(o?: EventOptions): AsyncIterable<ClusterEvent>
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next machine. */
   invite(role: NodeRole, o?: Call): Promise<string>
+  /** Replaces the tokens in join strings. */
   readonly tokens: Tokens
+  /** The cluster's certificate authority. */
   readonly ca: Authority
   /**
    * Streams the cluster's current state as one encrypted file. `writeBackup` saves the file, and `restoreBackup` founds a
    * cluster from it. See docs/guides/backup.md for the contents. The passphrase never leaves this process. Iterate only once.
    * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_PRECONDITION (the manager is of an older
    * release), ERR_SKEIN_ABORTED
+   * @example
+   * import { pipeline } from 'node:stream/promises'
+   *
+   * await pipeline(cluster.backup({ passphrase: 'a long passphrase' }), process.stdout)
    */
   backup(o: BackupOptions): AsyncIterable<Uint8Array>
 }

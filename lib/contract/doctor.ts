@@ -12,15 +12,18 @@ export interface DoctorOptions extends Call {
 export interface Diagnosis {
   /** True if no finding has the state `stop`. */
   readonly safe: boolean
+  /** What the checks have found. */
   readonly findings: readonly Finding[]
 }
 
 export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 
 export interface Finding {
+  /** The check that found it. */
   readonly check: Check | HostProblem['check'] | 'services'
   /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
+  /** What was found, for a person to read. */
   readonly text: string
   /** What to do; absent where all is fine. */
   readonly remedy?: string

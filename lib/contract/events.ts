@@ -8,6 +8,7 @@ import { count, restrictedTo } from './schemas.js'
 export interface ClusterEvent extends EventFacts {
   /** Rises with each event. */
   readonly id: number
+  /** When it happened. */
   readonly at: Date
   /** The name of the peer that asked, or a client's role and host. Absent if the cluster acted by itself. */
   readonly by?: string
@@ -22,6 +23,7 @@ export interface EventOptions {
   readonly since?: Date
   /** Continues with new events, across leader changes, until `signal` aborts or the peer or client stops. */
   readonly follow?: boolean
+  /** Ends the stream. */
   readonly signal?: AbortSignal
 }
 

@@ -17,7 +17,9 @@ export interface BuildSpec extends BuildSettings {
 }
 
 export interface BuildOptions {
+  /** Stops the build. */
   readonly signal?: AbortSignal
+  /** Receives each line that the builder prints. */
   readonly onOutput?: (line: string) => void
 }
 
@@ -28,6 +30,7 @@ export interface BuiltImage {
   readonly isPushed: boolean
   /** The id of the node that built the image. */
   readonly node: string
+  /** The name of the node that built the image. */
   readonly nodeName: string
 }
 
@@ -49,14 +52,19 @@ export interface Images {
 export interface LoginSpec {
   /** Host and port. Default `docker.io`. */
   readonly registry?: string
+  /** The account at the registry. */
   readonly username: string
+  /** The account's password or access token. It is stored encrypted. */
   readonly password: string
 }
 
 /** A login, without its password. */
 export interface Registry {
+  /** The registry's host. */
   readonly registry: string
+  /** The account at the registry. */
   readonly username: string
+  /** When the login was last stored. */
   readonly updatedAt: Date
 }
 
@@ -66,8 +74,12 @@ export interface Registries {
    * @throws ERR_SKEIN_PRECONDITION (the registry refuses the password), ERR_SKEIN_INVALID_SPEC
    */
   login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string }>
-  /** @throws ERR_SKEIN_NOT_FOUND */
+  /**
+   * Deletes the login for a registry's host.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
   logout(registry: string, o?: Call): Promise<void>
+  /** Lists the logins, without their passwords. */
   list(o?: Call): Promise<List<Registry>>
 }
 

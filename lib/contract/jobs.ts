@@ -12,9 +12,11 @@ export interface JobRunOptions extends Call {
 }
 
 export interface JobExit {
+  /** Tells the exit from a line of output. */
   readonly type: 'exit'
   /** 0 if all tasks succeeded. Otherwise the failed task's exit code, or 1 if it has none. */
   readonly exitCode: number
+  /** How the job ended, for a person to read. */
   readonly why: string
 }
 
@@ -24,6 +26,7 @@ export type JobEvent = ({ readonly type: 'output' } & LogLine) | JobExit
 export interface JobRun extends AsyncIterable<JobEvent> {
   /** The id and name of the job's service. */
   readonly id: string
+  /** The name in the spec, or a generated name. */
   readonly name: string
   /** Discards the unread output and resolves with the exit. */
   wait(): Promise<JobExit>
@@ -33,6 +36,10 @@ export interface Jobs {
   /**
    * Starts a job that is removed after its end. Iterate over the result, or await it for the created job.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_ABORTED; ERR_SKEIN_NOT_FOUND if the job is removed meanwhile
+   * @example
+   * for await (const event of cluster.jobs.run({ task: { image: 'alpine', command: ['echo', 'hello'] } })) {
+   *   console.log(event.type === 'output' ? event.text : `exit code ${event.exitCode}`)
+   * }
    */
   run(spec: JobSpec, o?: JobRunOptions): Promise<JobRun> & AsyncIterable<JobEvent>
 }

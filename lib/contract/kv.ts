@@ -10,18 +10,23 @@ import type { List, Version } from './objects.js'
 import { bytes, count, key } from './schemas.js'
 
 export interface KeyEntry {
+  /** The whole key, with its prefix. */
   readonly key: string
+  /** The stored bytes. */
   readonly value: Uint8Array
+  /** The version of the key's last write. */
   readonly version: Version
 }
 
 /** A key, or its absence, at one moment. */
 export interface KeyReading {
+  /** Undefined if the key does not exist. */
   readonly value: Uint8Array | undefined
   /** The version of the whole store at that moment. Pass it to `watch` as `since`. */
   readonly version: Version
   /** The version of the key's last write. Pass it as `ifVersion`, or in a check. */
   readonly keyVersion: Version | 'absent'
+  /** Set if the key was written with `ttlMs`. */
   readonly expiresAt?: Date
 }
 
@@ -64,27 +69,52 @@ export type KeyChange =
   | { readonly type: 'stale'; readonly version: Version }
 
 export interface KV {
-  /** With `stale`, returns the contacted manager's local value, however old. @throws ERR_SKEIN_NO_QUORUM unless `stale` is set */
+  /**
+   * Reads a key, and resolves with undefined if it does not exist. With `stale`, returns the contacted manager's local value,
+   * however old.
+   * @throws ERR_SKEIN_NO_QUORUM unless `stale` is set
+   * @example
+   * const entry = await cluster.kv.get('colour')
+   * if (entry !== undefined) console.log(Buffer.from(entry.value).toString())
+   */
   get(
     key: string,
     o?: Call & { readonly stale?: boolean },
   ): Promise<{ readonly value: Uint8Array; readonly version: Version } | undefined>
   /** Like `get`, but also gives a version to watch from, whether or not the key exists. */
   read(key: string, o?: Call): Promise<KeyReading>
-  /** @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold */
+  /**
+   * Sets a key, and resolves with its new version once a majority of managers has it. Text is stored as UTF-8.
+   * @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold
+   * @example
+   * const version = await cluster.kv.put('colour', 'green')
+   * await cluster.kv.put('colour', 'blue', { ifVersion: version }) // fails if another write came between
+   * await cluster.kv.put('session/42', 'open', { ttlMs: 60_000 })
+   */
   put(
     key: string,
     value: Uint8Array | string,
     o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' },
   ): Promise<Version>
-  /** @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists */
+  /**
+   * Removes a key. Without `ifVersion`, a key that does not exist is no error.
+   * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists
+   */
   delete(key: string, o?: Call & { readonly ifVersion?: Version }): Promise<void>
   /**
    * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
    * new as the call. `deadlineMs` applies to each read.
+   * @example
+   * for await (const { key, value } of cluster.kv.list('session/')) console.log(key, Buffer.from(value).toString())
    */
   list(prefix: string, o?: Call): KeyList
-  /** Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop. */
+  /**
+   * Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop.
+   * @example
+   * for await (const change of cluster.kv.watch('settings/', { signal })) {
+   *   if (change.type === 'set') console.log(change.key, Buffer.from(change.value).toString())
+   * }
+   */
   watch(prefix: string, o?: { readonly since?: Version; readonly signal?: AbortSignal }): AsyncIterable<KeyChange>
   /**
    * Calls `listener` when this process has lost its ephemeral keys, after a pause or without a leader. A stop does not count.
@@ -94,12 +124,20 @@ export interface KV {
   /**
    * Applies all writes in order if all checks hold, and otherwise none. Resolves with the version of the written keys.
    * @throws ERR_SKEIN_VERSION_CONFLICT naming the first check that failed, ERR_SKEIN_TOO_LARGE
+   * @example
+   * await cluster.kv.transaction(
+   *   [{ key: 'seat/12', version: 'absent' }],
+   *   [{ key: 'seat/12', value: 'order-7' }, { key: 'waiting/order-7', delete: true }],
+   * )
    */
   transaction(checks: readonly KeyCheck[], writes: readonly KeyWrite[], o?: Call): Promise<Version>
   /**
    * Adds `by` (default 1) to a counter, which is stored as decimal text, and resolves with the sum. An absent key counts as 0.
    * `ttlMs` applies only when the key is created.
    * @throws ERR_SKEIN_PRECONDITION if the value or the sum is not a safe integer
+   * @example
+   * const calls = await cluster.kv.increment('calls/10.0.0.9', 1, { ttlMs: 60_000 })
+   * if (calls > 100) console.log('over the limit for this minute')
    */
   increment(key: string, by?: number, o?: Call & Pick<KeyLifetime, 'ttlMs'>): Promise<number>
 }

@@ -18,6 +18,7 @@ export interface Turn {
 }
 
 export interface ScheduledTurn extends Turn {
+  /** The time of the schedule that this run serves. The run may begin later. */
   readonly scheduledFor: Date
 }
 
@@ -41,6 +42,7 @@ export interface CronOptions extends LeaseOptions {
 }
 
 export interface Lock extends AsyncDisposable {
+  /** The name that was asked for. */
   readonly name: string
   /** See `Turn.fence`. */
   readonly fence: bigint
@@ -57,36 +59,51 @@ export interface Registration extends Disposable, AsyncDisposable {
 }
 
 export interface Claimant {
+  /** The id of the peer's node, or a client's generated id. */
   readonly node: string
+  /** The name of that peer or client. */
   readonly nodeName: string
+  /** When the process began to hold, or to wait. */
   readonly since: Date
 }
 
 export interface DutyRun<Fence = bigint> {
+  /** The id of the peer's node, or a client's generated id. */
   readonly node: string
+  /** The name of that peer or client. */
   readonly nodeName: string
+  /** See `Turn.fence`. */
   readonly fence: Fence
   /**
    * `stopped`: handed over in order. `lost`: the lease ended first, or a scheduled run was interrupted.
    * `skipped`: no run at all, but the times from `scheduledFor` to `skippedUntil`, with the reason in `error`.
    */
   readonly outcome: 'running' | 'ok' | 'failed' | 'stopped' | 'lost' | 'skipped'
+  /** When the run began. */
   readonly startedAt: Date
+  /** Absent while the run is under way. */
   readonly endedAt?: Date
+  /** The time of the schedule that the run serves. */
   readonly scheduledFor?: Date
+  /** The last of the skipped times. */
   readonly skippedUntil?: Date
+  /** What the work threw, or why times were skipped. */
   readonly error?: string
 }
 
 /** A lock, a singleton, a schedule, or the leader's work. */
 export interface Duty<Fence = bigint> {
+  /** The leader's work is named `(leader)`. */
   readonly name: string
+  /** Which call uses the name. */
   readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
+  /** Absent while no process has the turn. */
   readonly holder?: Claimant & { readonly fence: Fence }
   /** In order of asking. */
   readonly waiting: readonly Claimant[]
   /** The last 20 runs, newest first. Empty for a lock. */
   readonly runs: readonly DutyRun<Fence>[]
+  /** Only for a schedule: its settings. */
   readonly schedule?: { readonly expression: string; readonly timezone: string; readonly missed: 'skip' | 'run-once' }
 }
 
@@ -95,11 +112,21 @@ export interface Locks {
    * Waits for the lock, in order of asking. `signal` cancels only the wait. Locks are not reentrant.
    * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a duty has the name),
    * ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
+   * @example
+   * const lock = await cluster.locks.acquire('invoice:42', { waitMs: 5_000 })
+   * try {
+   *   await fetch(`https://billing.example.com/invoices/42?fence=${lock.fence}`, { method: 'POST', signal: lock.signal })
+   * } finally {
+   *   await lock.release()
+   * }
    */
   acquire(name: string, o?: LockOptions): Promise<Lock>
   /**
    * Like `acquire`, but resolves to undefined if the lock is held. `waitMs` is 0 by default.
    * @throws as `acquire`; ERR_SKEIN_TIMEOUT only if the cluster did not answer
+   * @example
+   * const lock = await cluster.locks.tryAcquire('cleanup')
+   * if (lock !== undefined) await cluster.kv.delete('scratch').finally(() => lock.release())
    */
   tryAcquire(name: string, o?: LockOptions): Promise<Lock | undefined>
   /** The held locks, with the processes that wait for them. */
@@ -112,16 +139,29 @@ export interface Duties {
 }
 
 export interface Coordination {
+  /** Locks that one process of the cluster holds at a time. */
   readonly locks: Locks
+  /** Lists which process does which work. */
   readonly duties: Duties
   /**
    * Runs `work` in one of the processes that offer this name. Work that throws starts again after a growing delay.
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ALREADY_EXISTS (this process uses the name), ERR_SKEIN_STOPPED
+   * @example
+   * import { setTimeout as sleep } from 'node:timers/promises'
+   *
+   * cluster.singleton('poller', async ({ signal }) => {
+   *   while (!signal.aborted) {
+   *     console.log('polling')
+   *     await sleep(1_000, undefined, { signal })
+   *   }
+   * })
    */
   singleton(name: string, work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /**
    * Starts `work` at most once in the cluster for each time of the cron expression. Runs do not overlap.
    * @throws as `singleton`
+   * @example
+   * cluster.cron('report', '0 3 * * *', ({ scheduledFor }) => console.log('report of', scheduledFor), { timezone: 'Europe/Rome' })
    */
   cron(name: string, expression: string, work: (turn: ScheduledTurn) => unknown, o?: CronOptions): Registration
 }

@@ -7,10 +7,15 @@ import { LogPosition } from './log-position.js'
 import { count, ref } from './schemas.js'
 
 export interface LogLine {
+  /** The task that wrote the line. */
   readonly task: string
+  /** The node on which the task ran. */
   readonly node: string
+  /** The stream to which the task wrote. */
   readonly stream: 'stdout' | 'stderr'
+  /** When the line was written, by the clock of the task's node. */
   readonly at: Date
+  /** The line without its line break. */
   readonly text: string
   /** The raw line. Present only if it is not valid UTF-8, in which case `text` has U+FFFD in place of the invalid bytes. */
   readonly bytes?: Uint8Array

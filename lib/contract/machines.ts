@@ -15,6 +15,7 @@ export interface Codec<C> {
    * object, is ignored with a warning.
    */
   readonly version?: number | string
+  /** Turns a command into bytes. */
   encode(command: C): Uint8Array
   /** `version` is that of the codec that encoded the command, if it had one. It is never above this codec's. */
   decode(bytes: Uint8Array, version?: number): C
@@ -22,6 +23,7 @@ export interface Codec<C> {
 
 /** An app's state in memory. Every manager applies the same commands `C` in the same order to its own copy. */
 export interface StateMachine<C, R, Q = unknown, A = unknown> {
+  /** Turns commands into the bytes of the log, and back. */
   readonly codec: Codec<C>
   /** Must be synchronous and deterministic: no clock, no randomness, no I/O. The result or the exception goes to the proposer. */
   apply(command: C, at: { readonly index: number; readonly term: number; readonly version?: number }): R
@@ -65,12 +67,15 @@ export interface Replicated<C, R, Q = unknown, A = unknown> {
 
 /** What the cluster stores for one machine. */
 export interface MachineInfo {
+  /** The name under which the machine is replicated. */
   readonly name: string
   /** The log index of the last command. */
   readonly index: number
+  /** The size of the last stored snapshot. */
   readonly checkpointBytes: number
   /** The commands since the checkpoint, and their size. */
   readonly tailCommands: number
+  /** The size of the commands since the checkpoint. */
   readonly tailBytes: number
   /** A copy that replays checks its results up to this index against a digest. Absent until the first digest is written. */
   readonly digestIndex?: number
@@ -103,12 +108,24 @@ export interface Replication {
    * resolves once the copy has caught up with that manager's log. A process that never manages may pass only the codec.
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ALREADY_EXISTS (the name has another object), ERR_SKEIN_MACHINE_FAILED,
    * ERR_SKEIN_TIMEOUT, ERR_SKEIN_STOPPED
+   * @example
+   * let total = 0
+   * const counter = await peer.replicate<number, number>('counter', {
+   *   codec: { encode: (by) => Buffer.from(String(by)), decode: (bytes) => Number(Buffer.from(bytes).toString()) },
+   *   apply: (by) => (total += by),
+   *   snapshot: () => [Buffer.from(String(total))],
+   *   async restore(chunks) {
+   *     for await (const chunk of chunks) total = Number(Buffer.from(chunk).toString())
+   *   },
+   * })
+   * console.log(await counter.propose(5))
    */
   replicate<C, R = unknown, Q = unknown, A = unknown>(
     name: string,
     machine: StateMachine<C, R, Q, A> | { readonly codec: Codec<C> },
     o?: Call,
   ): Promise<Replicated<C, R, Q, A>>
+  /** Lists and removes the state machines that the cluster stores. */
   readonly machines: Machines
 }
 

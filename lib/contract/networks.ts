@@ -11,28 +11,38 @@ import { byFilter, byRef, labels } from './schemas.js'
 
 /** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
 export interface Network extends Meta {
+  /** The name by which specs refer to the network. */
   readonly name: string
+  /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** The settings of the network in each node's container engine. */
   readonly engine?: EngineNetwork
 }
 
 export interface NetworkSpec {
+  /** Unique among the cluster's networks. */
   readonly name: string
   /** Applies to containers only. */
   readonly engine?: EngineNetwork
+  /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
 export interface Networks {
   /**
+   * Creates a network. A service joins it by naming it in `task.networks`.
    * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (over 1,000 networks), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a
    * worker's key)
    */
   create(spec: NetworkSpec, o?: Call): Promise<Network>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Network>
+  /** Lists the networks, including `default`. */
   list(filter?: Filter, o?: Call): Promise<List<Network>>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default` */
+  /**
+   * Removes a network that no service uses.
+   * @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default`
+   */
   remove(ref: string, o?: Call): Promise<void>
 }
 
@@ -42,8 +52,11 @@ export interface Endpoint {
   readonly task: string
   /** `web.1` */
   readonly name: string
+  /** The service's id. */
   readonly service: string
+  /** The service's name. */
   readonly serviceName: string
+  /** The number of the task's slot. */
   readonly slot: number
   /** Node id. */
   readonly node: string
@@ -67,7 +80,9 @@ export interface Endpoint {
 
 /** An endpoint as last delivered and as it is now. Intermediate changes are merged. */
 export interface EndpointChange {
+  /** Undefined for a new endpoint. */
   readonly prev: Endpoint | undefined
+  /** Undefined for an endpoint that is gone. */
   readonly next: Endpoint | undefined
 }
 

@@ -9,21 +9,31 @@ import type { List, Meta } from './objects.js'
 import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
 
 export interface Node extends Meta {
+  /** Unique in the cluster. */
   readonly name: string
+  /** A manager holds the cluster's state. Both roles run tasks. */
   readonly role: NodeRole
   /** The target role of a promotion or demotion in progress. */
   readonly becoming: NodeRole | undefined
+  /** Whether the node takes new tasks, and keeps those that it has. */
   readonly availability: Availability
   /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time. */
   readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
+  /** Whether the leader is in contact with the node. */
   readonly state: NodeState
+  /** The reason for the state, or what keeps the node from running some tasks. */
   readonly why: string
+  /** True for the leader. */
   readonly leader: boolean
   /** The node's role in Raft. Undefined for workers. */
   readonly raft: 'leader' | 'voter' | 'learner' | undefined
+  /** Where other peers reach the node. */
   readonly address: string
+  /** Placement constraints read these as `node.labels.NAME`. */
   readonly labels: Readonly<Record<string, string>>
+  /** What the peer reported about its host when it registered. */
   readonly description: NodeDescription | undefined
+  /** The sum of the reservations of the node's tasks. */
   readonly reserved: { readonly cpus: number; readonly memoryBytes: number }
   /** Tasks that run or are about to. */
   readonly tasks: number
@@ -38,6 +48,7 @@ export interface Node extends Meta {
 export interface NodeLoad {
   /** Used part of the machine's CPU, 0..1, a moving average over some seconds. */
   readonly cpu: number
+  /** The memory that is free on the node. */
   readonly memoryFreeBytes: number
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
@@ -50,20 +61,29 @@ export interface NodeLoad {
   readonly syncMs?: number
   /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
   readonly datagrams?: boolean
+  /** When the node's certificate expires, unless it is renewed. */
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
 }
 
 export interface Nodes {
+  /** Looks up by name, id or unique id prefix of at least six characters. */
   get(ref: string, o?: Call): Promise<Node>
+  /** Lists all nodes, including those that are down. */
   list(o?: Call): Promise<List<Node>>
   /**
    * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
    * for a few seconds. The default deadline is one minute.
    */
   checkHosts(o?: Call & { readonly node?: string }): Promise<readonly HostReport[]>
-  /** Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended. */
+  /**
+   * Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended.
+   * @example
+   * await cluster.nodes.drain('h2', { wait: true })
+   * // Once the host's maintenance is done:
+   * await cluster.nodes.activate('h2')
+   */
   drain(ref: string, o?: DrainCall): Promise<Node>
   /** Assigns the node no new tasks. Running tasks stay. */
   pause(ref: string, o?: Call): Promise<Node>
@@ -107,7 +127,9 @@ export interface DrainCall extends WaitingCall {
 
 /** What keeps containers from working on one node. */
 export interface HostReport {
+  /** The node's id. */
   readonly node: string
+  /** The node's name. */
   readonly nodeName: string
   /** Empty if all is well. */
   readonly problems: readonly HostProblem[]

@@ -4,9 +4,13 @@
 export type Version = number
 
 export interface Meta {
+  /** Chosen by the cluster. Unlike a name, it stays with this one object. */
   readonly id: string
+  /** Changes with each write of the object. */
   readonly version: Version
+  /** When the object was created. */
   readonly createdAt: Date
+  /** When the object was last written. */
   readonly updatedAt: Date
   /** True if a manager without quorum answered. The data may be out of date. */
   readonly stale?: boolean
@@ -14,12 +18,17 @@ export interface Meta {
 
 /** `stale` is true if a manager without quorum answered. The items may then be out of date. */
 export interface List<T> {
+  /** The objects that were found. */
   readonly items: readonly T[]
+  /** The version of the store that was read. Pass it to `watch` as `since`. */
   readonly version: Version
+  /** True if a manager without a quorum answered. */
   readonly stale: boolean
 }
 
 export interface Filter {
+  /** Only objects whose name begins with this text. */
   readonly name?: string
+  /** Only objects that have all of these labels. */
   readonly labels?: Readonly<Record<string, string>>
 }

@@ -8,15 +8,19 @@ import { byFilter, byRef, bytes, labelChange, labels, ref } from './schemas.js'
 
 /** A value that only the tasks of services that reference it can read. The API never returns the value. */
 export interface Secret extends Meta {
+  /** The name by which specs refer to the secret. */
   readonly name: string
+  /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
 }
 
 /** A new secret or config. */
 export interface PayloadSpec {
+  /** Unique among the cluster's secrets, or among its configs. */
   readonly name: string
   /** 1 byte to 500 KiB (a secret) or 1,000 KiB (a config); a text is taken as UTF-8. */
   readonly data: Uint8Array | string
+  /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
@@ -24,32 +28,50 @@ export type SecretSpec = PayloadSpec
 export type ConfigSpec = PayloadSpec
 
 export interface Secrets {
-  /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
+  /**
+   * Stores a secret, encrypted. A service reads it by naming it in `task.secrets`.
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key)
+   * @example
+   * await cluster.secrets.create({ name: 'db-password', data: 'a long password' })
+   * const env = { POSTGRES_PASSWORD_FILE: '/run/secrets/db-password' }
+   * await cluster.services.create({ name: 'db', task: { image: 'postgres:17', env, secrets: ['db-password'] } })
+   */
   create(spec: SecretSpec, o?: Call): Promise<Secret>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Secret>
   /** Whether the secret has exactly this value. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key) */
   matches(ref: string, data: Uint8Array | string, o?: Call): Promise<boolean>
+  /** Lists the secrets, without their values. */
   list(filter?: Filter, o?: Call): Promise<List<Secret>>
   /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them */
+  /**
+   * Deletes a secret for good.
+   * @throws ERR_SKEIN_PRECONDITION while services use it, naming them
+   */
   remove(ref: string, o?: Call): Promise<void>
 }
 
 /** A non-secret value for the tasks of services that reference it. Operators can read it back. */
 export interface Config extends Meta {
+  /** The name by which specs refer to the config. */
   readonly name: string
+  /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** The size of the data. */
   readonly sizeBytes: number
 }
 
 export interface ConfigWithData extends Config {
+  /** The stored bytes. */
   readonly data: Uint8Array
 }
 
 export interface Configs {
-  /** @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key) */
+  /**
+   * Stores a config. A service reads it by naming it in `task.configs`.
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key)
+   */
   create(spec: ConfigSpec, o?: Call): Promise<Config>
   /**
    * Looks up by name, id or unique id prefix of at least six characters.
@@ -63,7 +85,10 @@ export interface Configs {
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN
    */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Config>
-  /** @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
+  /**
+   * Deletes a config for good.
+   * @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN
+   */
   remove(ref: string, o?: Call): Promise<void>
 }
 

@@ -10,15 +10,21 @@ import type { Service } from './service-state.js'
 
 /** The current version of a service, or an earlier version that a rollback can restore. */
 export interface ServiceVersion {
+  /** Pass it to `services.rollback` as `to`. */
   readonly specVersion: number
+  /** True for the version that the service has now. */
   readonly isCurrent: boolean
   /** Absent for the current version. `unproven`: the version was replaced before it had passed its trial in all slots. */
   readonly verdict?: 'good' | 'failed' | 'unproven'
+  /** When another version took its place. */
   readonly replacedAt?: Date
+  /** The version's image, if it runs containers. */
   readonly image?: string
+  /** The version's command. */
   readonly command: readonly string[]
   /** Names of the secrets that the version needs. */
   readonly secrets: readonly string[]
+  /** Names of the configs that the version needs. */
   readonly configs: readonly string[]
   /** Set if a manager without a quorum answered. */
   readonly stale?: boolean

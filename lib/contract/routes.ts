@@ -12,14 +12,19 @@ export interface Hold {
 }
 
 export interface PathStep {
+  /** What was checked. */
   readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'healthy task' | 'port'
+  /** `broken`: requests end here. */
   readonly state: 'ok' | 'warning' | 'broken'
+  /** What was found, for a person to read. */
   readonly text: string
 }
 
 /** The path of a request, from the name in its URL to the port of a task. */
 export interface UrlWhy {
+  /** The URL that was checked. */
   readonly url: string
+  /** In the order in which a request takes them. */
   readonly steps: readonly PathStep[]
   /** The first broken step. Absent if the URL should answer. */
   readonly broken?: PathStep
@@ -29,9 +34,11 @@ export interface UrlWhy {
 
 /** The certificate of a host of the HTTP routes. */
 export interface RouteCertificate {
+  /** The host name that the certificate serves. */
   readonly host: string
   /** The name of a service with a route for the host. */
   readonly service: string
+  /** Whether the cluster orders the certificate, or reads it from a secret. */
   readonly source: 'acme' | 'secret'
   /** `ordered`: the first order is under way. `failing`: the last order failed, which only the leader knows. */
   readonly state: 'valid' | 'ordered' | 'failing' | 'expiring' | 'expired'

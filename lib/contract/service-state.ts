@@ -7,19 +7,25 @@ import type { ServiceSpec } from '../model/service.js'
 import type { Meta } from './objects.js'
 
 export interface Service extends Meta {
+  /** The name in the spec. */
   readonly name: string
+  /** The spec as it was given, without defaults. */
   readonly spec: ServiceSpec
   /** The ports of the spec with their defaults, and with the free ports that the cluster chose. */
   readonly ports?: readonly ResolvedPort[]
+  /** The spec before the last update. */
   readonly previous?: ServiceSpec
   /** Absent until the service is updated. */
   readonly rollout?: Rollout
   /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */
   readonly update?: { readonly state: string; readonly message: string }
+  /** Rises when the task template, placement or restart policy changes, and with a restart. Scaling leaves it alone. */
   readonly specVersion: number
   /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
+  /** The slots that have a running task. */
   readonly running: number
+  /** Only for a job: its runs. */
   readonly job?: JobStatus
   /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
   readonly gate?: { readonly state: 'waiting' | 'stuck' | 'failed'; readonly failedTask?: string }
@@ -29,6 +35,7 @@ export interface Service extends Meta {
 
 /** The latest change of a service to another version. */
 export interface Rollout {
+  /** The version that the service moves to. */
   readonly specVersion: number
   /** `pending`: the service has no replicas, so the rollout goes on when it is scaled up. */
   readonly phase: RolloutPhase | 'pending'
@@ -36,8 +43,11 @@ export interface Rollout {
   readonly done: number
   /** Slots in which the version has failed. */
   readonly failed: number
+  /** The number of slots. */
   readonly total: number
+  /** When the rollout began. */
   readonly startedAt: Date
+  /** Absent until the rollout has ended. */
   readonly endedAt?: Date
   /** The rollout fails at this time unless it makes progress. */
   readonly deadline?: Date
@@ -61,6 +71,7 @@ export interface JobStatus {
   readonly exitCode?: number
   /** The last ten runs, newest first. Absent before the first run, and for a one-off job without a deadline. */
   readonly runs?: readonly PastRun[]
+  /** When a run last succeeded. */
   readonly lastSuccessAt?: Date
   /** The next time of the schedule. Absent while the schedule is suspended. */
   readonly nextRunAt?: Date
@@ -73,11 +84,14 @@ export interface PastRun {
   readonly specVersion: number
   /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
   readonly state: RunState
+  /** When the run began. */
   readonly startedAt: Date
+  /** Absent while the run is under way. */
   readonly endedAt?: Date
   /** The time of the schedule that the run serves. Absent if a person or a deploy started the run. */
   readonly scheduledFor?: Date
   /** Why the run did not succeed. */
   readonly why?: string
+  /** See `JobExit`. */
   readonly exitCode?: number
 }

@@ -25,22 +25,42 @@ export interface ReplaceOptions extends WaitingCall {
 }
 
 export interface Services extends ServiceRollouts {
+  /**
+   * Creates a service. Resolves once it is recorded, or with `wait: true` once its tasks run.
+   * @example
+   * await cluster.services.create(
+   *   { name: 'web', mode: { replicas: 3 }, task: { image: 'nginx:1.28' }, ports: ['8080:80'] },
+   *   { wait: true },
+   * )
+   */
   create(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
   /**
    * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
    * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
    * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change
+   * @example
+   * await cluster.services.ensure({ name: 'cache', task: { image: 'redis:7' } }, { wait: true })
    */
   ensure(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Service>
+  /** Lists the services by name. */
   list(filter?: Filter, o?: Call): Promise<List<Service>>
+  /** Removes the service and stops its tasks. With `wait: true`, resolves once they have ended. Named volumes stay. */
   remove(ref: string, o?: WaitingCall): Promise<void>
-  /** Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently. */
+  /**
+   * Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently.
+   * @example
+   * await cluster.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, image: 'nginx:1.29' } }), { wait: true })
+   */
   update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
   /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
   replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
-  /** Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes. */
+  /**
+   * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
+   * @example
+   * await cluster.services.scale('web', 5, { wait: true })
+   */
   scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
   /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
@@ -53,6 +73,8 @@ export interface Services extends ServiceRollouts {
    * `Cluster.follow` does the same for several services at once.
    * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
    * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
+   * @example
+   * for await (const { phase, running, desired } of cluster.services.converge('web')) console.log(phase, `${running}/${desired}`)
    */
   converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
   /**
@@ -67,6 +89,11 @@ export interface Services extends ServiceRollouts {
   wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
   /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
+  /**
+   * Yields the output of the service's tasks, from all nodes.
+   * @example
+   * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
+   */
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
   /**
    * The addresses of the service's running tasks, as known to the leader.

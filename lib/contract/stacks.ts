@@ -127,12 +127,17 @@ export interface StackNotes {
 
 /** How a stack differs from what the cluster has. The specs hold the values of variables, but no data of secrets. */
 export interface StackDiff extends StackNotes {
+  /** The stack's name. */
   readonly stack: string
   /** Stands for the present state of the stack's services. See `ifVersion`. */
   readonly version: number
+  /** False if a deploy would change nothing. */
   readonly hasChanges: boolean
+  /** The specs of the services that do not exist yet. */
   readonly create: readonly ServiceSpec[]
+  /** Each service that differs from the stack, with its new spec. */
   readonly update: readonly { readonly current: Service; readonly spec: ServiceSpec }[]
+  /** The services that have their spec already. */
   readonly unchanged: readonly Service[]
   /** Empty without `prune`. */
   readonly remove: readonly Service[]
@@ -149,24 +154,39 @@ export interface StackPlan extends StackDiff {
 
 /** One change of one object, by its name in the cluster. */
 export interface StackChange {
+  /** The sort of object that changes. */
   readonly kind: 'service' | 'network' | 'secret' | 'config'
+  /** What happens to the object. */
   readonly action: 'create' | 'update' | 'remove'
+  /** The object's name in the cluster. */
   readonly name: string
 }
 
 /** What a deploy has done. Each list holds names in the cluster; `created`, `updated`, `unchanged` and `removed` are services. */
 export interface DeployResult extends StackNotes {
+  /** The stack's name. */
   readonly stack: string
+  /** The names of the new networks. */
   readonly networksCreated: readonly string[]
+  /** The names of the new secrets. */
   readonly secretsCreated: readonly string[]
+  /** The names of the secrets that were changed. */
   readonly secretsUpdated: readonly string[]
+  /** The names of the new configs. */
   readonly configsCreated: readonly string[]
+  /** The names of the configs that were changed. */
   readonly configsUpdated: readonly string[]
+  /** The names of the new services. */
   readonly created: readonly string[]
+  /** The names of the services whose spec has changed. */
   readonly updated: readonly string[]
+  /** The names of the services that had their spec already. */
   readonly unchanged: readonly string[]
+  /** The names of the services that `prune` removed. */
   readonly removed: readonly string[]
+  /** The names of the secrets that were removed. */
   readonly secretsRemoved: readonly string[]
+  /** The names of the configs that were removed. */
   readonly configsRemoved: readonly string[]
   /** True if every service was waited for, and runs. */
   readonly converged: boolean
@@ -180,8 +200,11 @@ export interface DeployResult extends StackNotes {
 export interface RemovedStack {
   /** The services. */
   readonly removed: readonly string[]
+  /** The names of the removed secrets. */
   readonly secretsRemoved: readonly string[]
+  /** The names of the removed configs. */
   readonly configsRemoved: readonly string[]
+  /** The names of the removed networks. */
   readonly networksRemoved: readonly string[]
   /** The services whose processes were waited for. */
   readonly ended: readonly GoalOutcome[]
@@ -202,6 +225,7 @@ export type StackEvent =
   | { readonly type: 'failed'; readonly error: unknown; readonly result: DeployResult }
 
 export interface StackSummary {
+  /** The stack's name. */
   readonly name: string
   /** Sorted by name. */
   readonly services: readonly Service[]
@@ -212,8 +236,11 @@ export interface StackSummary {
 }
 
 export interface StackDetails extends StackSummary {
+  /** The stack's secrets, without their values. */
   readonly secrets: readonly Secret[]
+  /** The stack's configs, without their data. */
   readonly configs: readonly Config[]
+  /** The networks that the stack has created. */
   readonly networks: readonly Network[]
   /** True if a manager without quorum answered. The data may then be out of date. */
   readonly stale: boolean

@@ -13,19 +13,29 @@ import { byRef, ref } from './schemas.js'
 export interface Task extends Meta {
   /** `web.1` */
   readonly name: string
+  /** The service's id. */
   readonly service: string
+  /** The service's name. */
   readonly serviceName: string
   /** A container's image with its digest, or with its id if no registry has the image. */
   readonly image?: string
+  /** The place of one replica. A replacement has the same slot. */
   readonly slot: number
+  /** The attempt in this slot, from 1. */
   readonly generation: number
+  /** The version of the service from which the task was made. */
   readonly specVersion: number
+  /** The id of the task's node. Undefined until the task is placed. */
   readonly node: string | undefined
+  /** The name of the task's node. */
   readonly nodeName: string | undefined
+  /** The state that the cluster wants the task to reach. */
   readonly desired: DesiredState
+  /** The state that was last reported. */
   readonly observed: TaskState
   /** The reason for the observed state. For a pending task, the reason why it cannot be placed. */
   readonly why: string
+  /** Undefined unless the task has ended with a code. */
   readonly exitCode: number | undefined
   /** The task matches the service's current spec. It stays current after a change that needs no task replaced. */
   readonly current: boolean
@@ -44,14 +54,18 @@ export interface Task extends Meta {
 
 /** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */
 export interface Why {
+  /** The task that is explained. */
   readonly task: Task
+  /** The explanation, for a person to read. */
   readonly text: string
+  /** For a pending task: how many nodes were examined, and how many were ruled out for each reason. */
   readonly placement?: {
     readonly evaluated: number
     readonly reasons: readonly { readonly nodes: number; readonly reason: string }[]
   }
   /** Earlier attempts in the slot, newest first. */
   readonly history: readonly Task[]
+  /** True if a manager without a quorum answered. */
   readonly stale?: boolean
 }
 
@@ -63,15 +77,20 @@ export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
 export interface Tasks {
   /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
+  /** Lists the tasks, including those that have ended and are kept as history. */
   list(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<List<Task>>
+  /** Explains a task's state. For a pending task, it says why no node suits it. */
   why(ref: string, o?: Call): Promise<Why>
   /**
    * Runs a command in a running task and resolves with its exit code. A service's name stands for its first running task.
    * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   * @example
+   * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
    */
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
   /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
+  /** Yields the output of one task. */
   logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
 }
 

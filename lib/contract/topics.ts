@@ -24,9 +24,18 @@ export interface Topics {
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
    * @param message Plain data of at most 64 KiB: JSON values, dates and bytes.
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
+   * @example
+   * await cluster.broadcast('prices', { item: 'tea', cents: 350 })
    */
   broadcast(topic: string, message: unknown, o?: Omit<Call, 'requestId'>): Promise<void>
-  /** Starts to collect the topic's messages at once. @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (too many topics) */
+  /**
+   * Starts to collect the topic's messages at once.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (too many topics)
+   * @example
+   * for await (const { item, cents } of cluster.subscribe<{ item: string; cents: number }>('prices', { signal })) {
+   *   console.log(item, cents)
+   * }
+   */
   subscribe<Message = unknown>(topic: string, o?: SubscribeOptions): Subscription<Message>
 }
 

@@ -13,6 +13,7 @@ export interface Volume {
   readonly name: string
   /** The id of the node to which the volume is bound. Undefined for network storage and for volumes of global services. */
   readonly node: string | undefined
+  /** The name of the node to which the volume is bound. */
   readonly nodeName: string | undefined
   /** The names of the services that mount the volume. */
   readonly services: readonly string[]
@@ -21,16 +22,25 @@ export interface Volume {
 }
 
 export interface VolumeCopy {
+  /** The id of the node whose engine has this copy. */
   readonly node: string
+  /** The name of that node. */
   readonly nodeName: string
+  /** The engine's volume driver. */
   readonly driver: string
+  /** The path of the data on that node. */
   readonly mountpoint: string
+  /** The volume's labels in the engine. */
   readonly labels: Readonly<Record<string, string>>
 }
 
 export interface Volumes {
+  /** Lists the volumes and bound paths, with their nodes and services. */
   list(o?: Call): Promise<List<Volume>>
-  /** @throws ERR_SKEIN_NOT_FOUND */
+  /**
+   * Looks up one volume or bound path by its name.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
   get(name: string, o?: Call): Promise<Volume>
   /**
    * Binds a volume to the node whose copy is the right one. With `empty`, the node may lack it, and its tasks start without data.

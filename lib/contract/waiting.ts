@@ -19,7 +19,9 @@ export interface LongCall<Event> extends Call {
 
 /** A goal with the name that events and outcomes give it. */
 export interface NamedGoal {
+  /** What events and errors call the goal. */
   readonly name: string
+  /** What to wait for. */
   readonly goal: Goal
 }
 
@@ -27,12 +29,15 @@ export interface NamedGoal {
 export interface GoalOutcome extends NamedGoal {
   /** Undefined if the goal was reached. */
   readonly error: Error | undefined
+  /** The slots that have a running task. */
   readonly running: number
+  /** The number of slots. */
   readonly desired: number
   /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
   readonly away: readonly string[]
   /** Why each slot that has no node has none. */
   readonly unplaced: readonly string[]
+  /** How long the wait for this goal took. */
   readonly tookMs: number
 }
 
@@ -48,8 +53,11 @@ export interface ServiceOutcome {
 
 /** A message for the person who made the change. A `warning` needs attention, and a `note` explains what happens. */
 export interface Remark {
+  /** A warning may need an answer from you; a note does not. */
   readonly type: 'note' | 'warning'
+  /** The subject, by which a program can sort remarks. */
   readonly about: 'image' | 'names' | 'placement' | 'rollout' | 'level' | 'network' | 'stale' | 'prune' | 'handover' | 'removal'
+  /** The remark, for a person to read. */
   readonly text: string
   /** Further lines. */
   readonly details?: readonly string[]

@@ -44,15 +44,20 @@ export interface WatchOptions {
    * skipped or repeated. If that is no longer possible, the watch yields `resync`. Default: start now.
    */
   readonly since?: Version
+  /** Ends the watch. */
   readonly signal?: AbortSignal
 }
 
 export interface Progress {
+  /** The number of slots. */
   readonly desired: number
+  /** The slots that have a running task. */
   readonly running: number
+  /** `verifying`: the tasks run, and are watched for `monitorMs`. */
   readonly phase: 'rolling' | 'rolling-back' | 'verifying' | 'converged'
   /** What the rollout waits for, or why it rolls back. */
   readonly reason?: string
+  /** The state of each slot, with its node and the reason for the state. */
   readonly slots: readonly {
     readonly slot: number
     readonly state: string
@@ -73,6 +78,7 @@ export interface TaskRest {
   readonly name: string
   /** Name of its node. */
   readonly node: string
+  /** The state that was last reported. */
   readonly state: TaskState
 }
 
@@ -99,6 +105,7 @@ export type Goal =
   | { readonly type: 'drained'; readonly node: string }
 
 export interface FollowOptions {
+  /** Ends the wait with ERR_SKEIN_ABORTED. The change goes on. */
   readonly signal?: AbortSignal
   /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
   readonly timeoutMs?: number

@@ -17,7 +17,15 @@ export interface RunCoordinator {
 /** node-cron fires by each process's own clock. A process whose clock is further behind than this would repeat a run. */
 const keptMsMin = 10 * 60_000
 
-/** Records each started time as an expiring key under `node-cron/`. */
+/**
+ * Records each started time as an expiring key under `node-cron/`.
+ * @example
+ * import cron from 'node-cron'
+ * import { runCoordinator } from 'skein/node-cron'
+ *
+ * cron.setRunCoordinator(runCoordinator(cluster))
+ * cron.schedule('0 3 * * *', () => console.log('once in the cluster'), { name: 'backup', distributed: true })
+ */
 export function runCoordinator({ kv }: Pick<Cluster, 'kv'>): RunCoordinator {
   return {
     async shouldRun(key, ttlMs) {

@@ -142,8 +142,11 @@ export interface LogOptions {
   readonly follow?: boolean
   /** The number of most recent lines to return. Default all. */
   readonly tail?: number
+  /** Leaves out older lines. */
   readonly since?: Date
+  /** Default: both. */
   readonly streams?: readonly ('stdout' | 'stderr')[]
+  /** Stops the reading. */
   readonly signal?: AbortSignal
 }
 

@@ -51,11 +51,17 @@ export interface BuildSettings {
   readonly image: string
   /** The Dockerfile's path, relative to the context. Default `Dockerfile`. */
   readonly dockerfile?: string | undefined
+  /** Values for the Dockerfile's `ARG` lines. */
   readonly args?: Readonly<Record<string, string>> | undefined
+  /** Labels for the image. */
   readonly labels?: Readonly<Record<string, string>> | undefined
+  /** The stage to build. Default: the last stage. */
   readonly target?: string | undefined
+  /** The network of `RUN` commands, such as `host` or `none`. */
   readonly network?: string | undefined
+  /** Such as `linux/arm64`. Default: that of the building node. */
   readonly platform?: string | undefined
+  /** Runs every step again instead of using cached layers. */
   readonly noCache?: boolean | undefined
   /** Pull the base images even if the engine has them. */
   readonly pull?: boolean | undefined
@@ -71,7 +77,9 @@ export interface BuildOutput {
 
 /** Something on a host that keeps containers from working. */
 export interface HostProblem {
+  /** The check that failed. */
   readonly check: 'rights' | 'firewall' | 'names'
+  /** What is wrong, for a person to read. */
   readonly text: string
   /** The line to add, or the command to run. */
   readonly remedy: string

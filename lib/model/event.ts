@@ -15,6 +15,7 @@ export const eventKinds = [
 export type EventKind = (typeof eventKinds)[number]
 
 export interface EventFacts {
+  /** What sort of thing happened. */
   readonly kind: EventKind
   /** One word, such as `created`. docs/guides/events.md lists the actions of each kind. */
   readonly action: string

@@ -4,18 +4,32 @@
 export interface HealthCheck {
   /** Runs in the task's environment, or inside its container. Exit code 0 means healthy. */
   readonly command?: readonly string[]
-  /** `port`: a number, or a name in the service's `ports`. Default: the first of them. */
-  readonly http?: { readonly path: string; readonly port?: number | string }
-  readonly tcp?: { readonly port?: number | string }
+  /** Probes the task with a GET request. */
+  readonly http?: {
+    /** The path to ask for, such as `/healthz`. */
+    readonly path: string
+    /** A number, or a name in the service's `ports`. Default: the first of the ports. */
+    readonly port?: number | string
+  }
+  /** Healthy means that the task accepts a connection. */
+  readonly tcp?: {
+    /** A number, or a name in the service's `ports`. Default: the first of the ports. */
+    readonly port?: number | string
+  }
   /** Switches off the check of the task's image. */
   readonly disabled?: boolean
+  /** Milliseconds between probes. Default: 5,000 for `http` and `tcp`, otherwise the image's or 30,000. */
   readonly intervalMs?: number
+  /** Milliseconds after which a probe has failed. Default: 5,000 for `http` and `tcp`, otherwise the image's or 30,000. */
   readonly timeoutMs?: number
-  /** Failed probes in a row after which the task is replaced. */
+  /** Failed probes in a row after which the task is replaced. Default: the image's, or else 3. */
   readonly retries?: number
-  /** Failed probes do not count this long after the start. */
+  /**
+   * Failed probes do not count this long after the start. Default: the image's, or else at least 10,000, and without `retries`
+   * enough to give the task a minute.
+   */
   readonly startPeriodMs?: number
-  /** Time between probes until the task is healthy for the first time. */
+  /** Time between probes until the task is healthy for the first time. Default: `intervalMs`, but at most 1,000. */
   readonly startIntervalMs?: number
 }
 

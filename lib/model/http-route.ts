@@ -11,7 +11,14 @@ export interface Route {
   /** Removes `path` from the request's path. Default false. */
   readonly stripPath?: boolean
   /** The source of the certificate. `secret` holds the PEM chain, and the key too unless `keySecret` does. */
-  readonly tls?: 'acme' | { readonly secret: string; readonly keySecret?: string }
+  readonly tls?:
+    | 'acme'
+    | {
+        /** The name of the secret with the certificate chain, as PEM. */
+        readonly secret: string
+        /** The name of the secret with the private key. Default: the key is in `secret`. */
+        readonly keySecret?: string
+      }
   /** Redirects HTTP requests to HTTPS if the host has a certificate. Default: true with `tls`, else as the host's route with `tls`. */
   readonly redirect?: boolean
   /** Larger request bodies get status 413. Default: no limit. */
@@ -33,6 +40,7 @@ export interface HttpPorts {
 export interface AcmeOptions {
   /** The URL of the certificate authority's directory. Setting it accepts that authority's terms of service. */
   readonly directory: string
+  /** The contact address that the authority gets. */
   readonly email?: string | undefined
 }
 

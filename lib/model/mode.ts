@@ -2,12 +2,20 @@
 
 /** Every form has `replicas`, so that `spec.mode?.replicas` compiles without narrowing. */
 export type ServiceMode =
-  | { readonly replicas: number; readonly job?: never; readonly schedule?: never; readonly deadlineMs?: never }
+  | {
+      /** The number of tasks to keep running. A mode has either this field or `job`. */
+      readonly replicas: number
+      readonly job?: never
+      readonly schedule?: never
+      readonly deadlineMs?: never
+    }
   /** One task on every node that meets the constraints. */
   | ('global' & { readonly replicas?: never; readonly job?: never; readonly schedule?: never; readonly deadlineMs?: never })
   /** Tasks that run until they succeed: a number of them, or one on every node. */
   | {
+      /** Makes the service a job, whose tasks run until they succeed. With 'global', one task runs on every node. */
       readonly job: JobSize | 'global'
+      /** Only for a job: starts a run at each time of a cron expression. */
       readonly schedule?: Schedule
       /** Milliseconds from the start of a run after which its tasks are stopped and the run fails. Default: no limit. */
       readonly deadlineMs?: number

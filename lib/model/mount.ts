@@ -3,38 +3,51 @@
 export type Mount = VolumeMount | BindMount | TmpfsMount
 
 export interface VolumeMount {
+  /** A volume of the engine, which outlives the task if it has a name. */
   readonly type: 'volume'
   /** The volume's name. Left out: an anonymous volume, which is removed with its task. */
   readonly source?: string
+  /** The absolute path in the container. */
   readonly target: string
+  /** The container cannot write to the mount. Default false. */
   readonly readOnly?: boolean
   /** Do not fill a new volume with the image's files at `target`. */
   readonly noCopy?: boolean
+  /** Labels for the volume, if it has to be created. */
   readonly labels?: Readonly<Record<string, string>>
   /** The engine's volume driver. Default 'local'. */
   readonly driver?: string
+  /** Options for the volume driver, such as the address of an NFS server. */
   readonly driverOptions?: Readonly<Record<string, string>>
   /** Any node's volume of this name will do, so the task is bound to no node. */
   readonly shared?: boolean
 }
 
 export interface BindMount {
+  /** A file or directory of the node. */
   readonly type: 'bind'
   /** An absolute path that exists on the node. */
   readonly source: string
+  /** The absolute path in the container. */
   readonly target: string
+  /** The container cannot write to the mount. Default false. */
   readonly readOnly?: boolean
   /** Create a missing source as a directory instead of rejecting the task. If writable, it binds the slot to its node. */
   readonly createSource?: boolean
   /** Any node's directory at this path will do, so the task is bound to no node. */
   readonly shared?: boolean
+  /** Whether later mounts below the path pass between node and container. Default: that of the engine. */
   readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
 }
 
 export interface TmpfsMount {
+  /** A file system in memory, which ends with the task. */
   readonly type: 'tmpfs'
+  /** The absolute path in the container. */
   readonly target: string
+  /** The container cannot write to the mount. Default false. */
   readonly readOnly?: boolean
+  /** The most that the file system holds. Default: that of the engine. */
   readonly sizeBytes?: number
   /** Permission bits, such as 0o1777. */
   readonly mode?: number

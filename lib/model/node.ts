@@ -43,16 +43,23 @@ export interface DriverStatus {
 
 /** A peer's release, and the highest cluster level that it supports. */
 export interface Software {
+  /** The release of skein, such as `0.5.0`. */
   readonly version: string
+  /** The highest cluster level that the release supports. */
   readonly level: number
 }
 
 /** The description that a peer sends when it registers. */
 export interface NodeDescription {
+  /** The name of the peer's host. */
   readonly hostname: string
+  /** The operating system, such as `linux`. */
   readonly os: string
+  /** The architecture of the processors. */
   readonly arch: string
+  /** The id of the peer's process. */
   readonly pid: number
+  /** What the node offers to tasks. */
   readonly resources: Resources
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]

@@ -13,6 +13,7 @@ export interface Dependency {
 
 /** A command that runs once with the new version's image, environment, secrets and networks, before its first replica. */
 export interface PreDeploy {
+  /** The program and its arguments. It runs with the new version's image, secrets and configs. */
   readonly command: readonly string[]
   /** Added to the service's environment. */
   readonly env?: Readonly<Record<string, string>>

@@ -15,8 +15,11 @@ export type PayloadHead = NamedHead
 
 /** The owner and permissions of a payload's file in a container. Default: 0, 0 and 0o444, as in Swarm. */
 export interface FileAccess {
+  /** In a container, the user that owns the file. Only a peer that runs as root can set it. Default 0. */
   readonly uid?: number
+  /** In a container, the group that owns the file. Default 0. */
   readonly gid?: number
+  /** In a container, the file's permission bits. Default 0o444. */
   readonly mode?: number
 }
 

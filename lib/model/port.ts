@@ -7,6 +7,7 @@ export type Protocol = 'tcp' | 'udp'
 export type Balance = 'least-busy' | 'round-robin' | 'source'
 
 export interface Port {
+  /** Routes and health checks can refer to the port by this name. */
   readonly name?: string
   /** The port on which the task listens. Left out: it gets a free port of its node in `PORT`, or `PORT_NAME`. */
   readonly target?: number
@@ -24,7 +25,9 @@ export interface Port {
 
 /** A port with its defaults. The store replaces a `published` of 0 with a free port. */
 export interface ResolvedPort extends Port {
+  /** As in the spec, or 'tcp'. */
   readonly protocol: Protocol
+  /** As in the spec, or 'ingress'. */
   readonly mode: 'ingress' | 'host'
 }
 

@@ -1,6 +1,8 @@
 /** Amounts in integers, so that sums are exact: 1 CPU is 1e9 cpuNanos. */
 export interface Resources {
+  /** Billionths of a processor. */
   readonly cpuNanos: number
+  /** Bytes of memory. */
   readonly memoryBytes: number
 }
 

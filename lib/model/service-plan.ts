@@ -3,11 +3,15 @@ import type { UpdateOrder } from './rollout-policy.js'
 import type { ServiceSpec } from './service.js'
 
 export interface ServicePlan {
+  /** The service's name. */
   readonly name: string
+  /** `none`: the service has this spec already. */
   readonly action: 'create' | 'update' | 'none'
   /** The service's version from which the plan was made, or 0 for a new service. The plan applies only at this version. */
   readonly version: number
+  /** The spec that `services.apply` would write. */
   readonly spec: ServiceSpec
+  /** The fields that differ from the present spec. */
   readonly changes: readonly FieldChange[]
   /** In the order in which they begin. */
   readonly steps: readonly PlannedStep[]
@@ -23,8 +27,11 @@ export interface ServicePlan {
 export interface FieldChange {
   /** Such as `task.env.LOG_LEVEL`. */
   readonly path: string
+  /** What happens to the field. */
   readonly type: 'added' | 'removed' | 'changed'
+  /** The present value. */
   readonly from?: unknown
+  /** The new value. */
   readonly to?: unknown
 }
 
@@ -35,6 +42,7 @@ export interface PlannedStep {
   readonly action: 'start' | 'stop' | 'replace' | 'move'
   /** `web.1` */
   readonly task: string
+  /** The number of the task's slot. */
   readonly slot: number
   /** The name of the node on which a task stops. */
   readonly from?: string
@@ -45,7 +53,9 @@ export interface PlannedStep {
 }
 
 export interface Unplaced {
+  /** The number of such slots. */
   readonly count: number
+  /** Why no node suits them. */
   readonly why: string
   /** A single change that would make room, if one was found. */
   readonly remedy?: string

@@ -22,11 +22,15 @@ export interface TaskTemplate {
   readonly image?: string
   /** Set by the leader instead of a digest if only engines hold the image. Leave it out to resolve the tag anew. */
   readonly localImage?: LocalImage
+  /** Settings that apply only to containers. An omitted setting is left to the image or the engine. */
   readonly container?: ContainerSettings
+  /** The volumes, directories of the node and file systems in memory that a container gets. */
   readonly mounts?: readonly Mount[]
+  /** How the node finds out whether the task works. Default: the image's HEALTHCHECK, if it has one. */
   readonly health?: HealthCheck
   /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
   readonly command?: readonly string[]
+  /** Environment variables. Values may hold templates such as `{{.Task.Slot}}`. */
   readonly env?: Readonly<Record<string, string>>
   /** The input of a job, given to its tasks as `SKEIN_PAYLOAD`. Unlike in `env`, templates are not filled in. */
   readonly payload?: string
@@ -48,9 +52,24 @@ export interface TaskTemplate {
   readonly configs?: readonly (string | ConfigUse)[]
   /** Names of the networks that the tasks join. At most 16. Default: only the network `default`. */
   readonly networks?: readonly string[]
+  /** The processors and memory of each task. */
   readonly resources?: {
-    readonly reserve?: { readonly cpus?: number; readonly memoryBytes?: number }
-    readonly limit?: { readonly cpus?: number; readonly memoryBytes?: number; readonly pids?: number }
+    /** What the scheduler sets aside on the node. A task waits until a node has this much left. */
+    readonly reserve?: {
+      /** Processors to set aside, such as 0.5. */
+      readonly cpus?: number
+      /** Memory to set aside. */
+      readonly memoryBytes?: number
+    }
+    /** The most that a task may use. The `process` and `inline` drivers do not enforce it. */
+    readonly limit?: {
+      /** The most processors, such as 1.5. */
+      readonly cpus?: number
+      /** The most memory, swap included. */
+      readonly memoryBytes?: number
+      /** The most processes and threads. */
+      readonly pids?: number
+    }
   }
   /** Driver-specific; passed through. */
   readonly options?: unknown
@@ -91,15 +110,21 @@ export interface RestartPolicy {
 }
 
 export interface ServiceSpec {
+  /** Unique in the cluster: 1 to 63 letters, digits, `-` and `_`, with a letter or digit first and last. */
   readonly name: string
+  /** Your own notes on the service, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
+  /** What each task of the service runs. */
   readonly task: TaskTemplate
   /** Default: one replica. A service cannot change from one kind of mode to another. */
   readonly mode?: ServiceMode
   /** Services that must be ready before the tasks of a new version start. At most 64. */
   readonly dependsOn?: readonly (string | Dependency)[]
+  /** A command, such as a migration, that must succeed once before the tasks of a new version start. */
   readonly preDeploy?: PreDeploy
+  /** Which nodes may run the tasks, and how the tasks spread over them. */
   readonly placement?: Placement
+  /** When a task that has ended is replaced. */
   readonly restart?: RestartPolicy
   /** Each item is a port, or a short form of Compose such as '8080:80'. */
   readonly ports?: readonly (Port | string | number)[]
@@ -110,8 +135,14 @@ export interface ServiceSpec {
    * connections delay nothing while no other task can serve. A change replaces no task.
    */
   readonly drainMs?: number
+  /** How a rollout replaces the tasks with those of a new version. */
   readonly update?: UpdatePolicy
+  /**
+   * How a rollback replaces the tasks. Its order and times follow the `update` of the restored version, unless they are set
+   * here.
+   */
   readonly rollback?: RollbackPolicy
+  /** How many tasks must keep running while others are stopped on purpose. */
   readonly availability?: AvailabilityBudget
 }
 

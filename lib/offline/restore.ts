@@ -21,17 +21,23 @@ export interface RestoreOptions {
 }
 
 export interface RestoredCluster {
+  /** The directory on which to start the first manager. */
   readonly dir: string
   /** Id of the new cluster. */
   readonly cluster: string
   /** The first manager's node id. */
   readonly node: string
+  /** The first manager's name. */
   readonly name: string
   /** The backup's metadata; `created` is in ISO 8601. */
   readonly backup: { readonly cluster: string; readonly created: string; readonly release: string }
+  /** The number of restored services. */
   readonly services: number
+  /** The number of restored keys. */
   readonly keys: number
+  /** The number of restored secrets. */
   readonly secrets: number
+  /** The number of restored configs. */
   readonly configs: number
   /** Names of the nodes that get their labels and availability back when they join. */
   readonly nodes: readonly string[]
@@ -46,6 +52,11 @@ const chunkBytes = 128 * 1024
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION (no backup), ERR_SKEIN_LOCKED (another passphrase), ERR_SKEIN_CORRUPT (cut or
  * changed), ERR_SKEIN_PRECONDITION (of a newer release, or the directory is not empty), ERR_SKEIN_DIR_IN_USE,
  * ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+ * @example
+ * import { createPeer, restoreBackup } from 'skein'
+ *
+ * const { dir } = await restoreBackup('cluster.backup', { dir: '.skein', passphrase: 'a long passphrase' })
+ * const peer = await createPeer({ dir })
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
   refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name'] satisfies (keyof RestoreOptions)[])

@@ -58,6 +58,12 @@ import { settleRole, startAgent, startControlFileEarly, startRoles } from './wir
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT,
  * ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_WIRE_VERSION,
  * ERR_SKEIN_REMOVED, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_ABORTED
+ * @example
+ * import { createPeer } from 'skein'
+ *
+ * const peer = await createPeer({ dir: '.skein', listen: '0.0.0.0:7470', join: process.env.SKEIN_JOIN })
+ * console.log(`${peer.name} is a ${peer.role}`)
+ * process.once('SIGTERM', () => peer.stop())
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   return await createPeerOver({}, options)

@@ -43,8 +43,11 @@ export interface Dashboard {
 
 /** A running process of the cluster; also a `Cluster` to work with. */
 export interface Peer extends Cluster, Replication, AsyncDisposable {
+  /** The id of this peer's node. */
   readonly id: string
+  /** The node's name, which is unique in the cluster. */
   readonly name: string
+  /** The current role. It changes with a promotion or a demotion. */
   readonly role: NodeRole
   /** True while this peer leads and its duties run. */
   readonly leading: boolean
@@ -61,6 +64,11 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   /**
    * Runs `work` while this peer is the Raft leader. The signal aborts before any other peer's leader work can begin.
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
+   * @example
+   * peer.onLeader(({ signal }) => {
+   *   console.log(`${peer.name} leads`)
+   *   signal.addEventListener('abort', () => console.log(`${peer.name} no longer leads`))
+   * })
    */
   onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /** Stops the local tasks, hands over leadership and closes everything. Idempotent. */
@@ -86,7 +94,9 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   announce(name: string, addresses: Readonly<Record<string, string>>): Disposable
   /** Counts and summaries of this process since it started. */
   metrics(): Metrics
+  /** Adds a listener for one of this peer's events. */
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
+  /** Removes a listener that `on` added. */
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
 }
 

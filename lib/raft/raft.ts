@@ -90,6 +90,15 @@ export class Raft<C, R> implements AsyncDisposable {
   /**
    * Opens log and snapshots and fills the machine from the newest snapshot. Nothing is sent before `start`.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+   * @example
+   * import { Raft, type RaftTransport, type StateMachine } from 'skein/raft'
+   *
+   * declare const transport: RaftTransport // sends frames to the other peers, which pass them to `raft.receive`
+   * declare const stateMachine: StateMachine<string, number>
+   *
+   * const raft = await Raft.open({ id: 1, clusterId: 'mine', bootstrap: [1, 2, 3], dir: 'raft-1', transport, stateMachine })
+   * raft.start()
+   * raft.observe((event) => event.type === 'role' && console.log(`the leader is ${event.leader}`))
    */
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
     const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options

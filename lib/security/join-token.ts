@@ -48,6 +48,11 @@ export function makeSecret(random: Random): string {
 /**
  * Creates a founding token: `SKN-F1-<seed><checksum>`. The holder may found the cluster, and may join as a manager until the
  * manager token is rotated.
+ * @example
+ * import { makeFoundingToken } from 'skein'
+ *
+ * // Make it once, and give the same string to all three processes as `join`, with `expect: 3`.
+ * console.log(`skein://${makeFoundingToken()}@10.0.0.1:7470,10.0.0.2:7470,10.0.0.3:7470`)
  */
 export function makeFoundingToken(seed: Uint8Array = randomBytes(foundingSeedBytes)): string {
   const body = `SKN-F1-${base36(seed)}`

@@ -50,6 +50,13 @@ export type Verdict =
  * 1. Anything may fail. Safety is checked after every event.
  * 2. In many runs, only a minimal quorum is healed and must make progress while the rest stays broken.
  * 3. All faults end. Every node must converge and go quiet.
+ * @example
+ * import { simulate } from 'skein/sim'
+ *
+ * for (let seed = 1; seed <= 100; seed++) {
+ *   const result = simulate({ seed })
+ *   if (result.outcome === 'violated') console.log(`seed ${seed} breaks ${result.check}: ${result.message}`)
+ * }
  */
 export function simulate(options: SimOptions): Verdict {
   const { seed } = options

@@ -52,7 +52,18 @@ const longMs = 60_000
 const shortMs = 50
 const never = new AbortController().signal
 
-/** What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout. */
+/**
+ * What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout.
+ * @example
+ * import type { RuntimeDriver } from 'skein/drivers'
+ * import { type DriverCommands, type SuiteTest, testDriver } from 'skein/testing'
+ *
+ * declare const t: SuiteTest // such as tap's
+ * declare const myDriver: () => RuntimeDriver
+ * declare const commands: DriverCommands // how your driver's tasks sleep, print and exit
+ *
+ * await testDriver(t, { name: 'mine', make: myDriver, commands, logBytesMax: 1024 * 1024 })
+ */
 export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void> {
   const { commands } = suite
   const check = (name: string, body: (t: SuiteTest, make: Make, driver: RuntimeDriver) => Promise<void>): PromiseLike<unknown> =>

@@ -34,6 +34,10 @@ import { TaskData } from './task-data.js'
  * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads on first
  * use. Containers survive a crash of the peer, and its next start takes them over. See docs/guides/containers.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createPeer, dockerDriver, processDriver } from 'skein'
+ *
+ * const peer = await createPeer({ dir: '.skein', drivers: [dockerDriver(), processDriver()] })
  */
 export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   const settings = resolveDockerOptions(options)

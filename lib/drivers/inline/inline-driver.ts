@@ -43,6 +43,20 @@ const abandonedCode = 137
  * Runs each task as a function of the host process: no isolation, no limits, and nothing that can be killed. A function that ignores
  * its signal is abandoned after the grace (exit code 137): the task counts as ended, whatever the function does later is ignored.
  * Lines are kept in memory and end with this process: 512 KiB of each task, 64 MiB of all that have ended.
+ * @example
+ * import { once } from 'node:events'
+ * import { createPeer, inlineDriver } from 'skein'
+ *
+ * const inline = inlineDriver({
+ *   functions: {
+ *     async greet({ args, log, signal }) {
+ *       log(`hello, ${args[0]}`)
+ *       await once(signal, 'abort')
+ *     },
+ *   },
+ * })
+ * const peer = await createPeer({ drivers: [inline] })
+ * await peer.services.create({ name: 'greeter', task: { driver: 'inline', command: ['greet', 'world'] } })
  */
 export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
   refuseUnknown('inlineDriver', options, ['functions'])

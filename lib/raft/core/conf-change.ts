@@ -20,7 +20,10 @@ export function encodeConfChange(change: ConfChange): { readonly type: EntryType
   return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: new TextEncoder().encode(words.join(' ')) }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the data is not a configuration change */
+/**
+ * Reads the change of members in an entry.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the data is not a configuration change
+ */
 export function decodeConfChange(
   entry: Pick<Entry, 'type' | 'data' | 'index'>,
 ): ConfChange & Required<Pick<ConfChange, 'transition'>> {

@@ -53,6 +53,7 @@ export const ErrSnapshotTemporarilyUnavailable = new RaftError(
 export const ErrStepLocalMsg = new RaftError('ERR_STEP_LOCAL_MSG', 'raft: cannot step raft local message')
 export const ErrStepPeerNotFound = new RaftError('ERR_STEP_PEER_NOT_FOUND', 'raft: cannot step as peer not found')
 
+/** Makes the error for a proposal that will never be in a log. */
 export function proposalDropped(reason: DropReason): RaftError {
   return new RaftError('ERR_PROPOSAL_DROPPED', 'raft proposal dropped', reason)
 }

@@ -74,7 +74,10 @@ export type ResolvedRaftOptions = Required<Omit<RaftOptions, 'applied'>> & { rea
 
 const MIB = 1024 * 1024
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option */
+/**
+ * Checks the options, and fills in their defaults.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option
+ */
 export function resolveRaftOptions(options: RaftOptions): ResolvedRaftOptions {
   const maxSizePerMsg = options.maxSizePerMsg ?? MIB / 4
   const resolved: ResolvedRaftOptions = {

@@ -41,6 +41,20 @@ type Draft<T> = { -readonly [Key in keyof T]: T[Key] }
  * APPLY_THREAD; carry out each queue in order and deliver a message's `responses` once it is durable or applied.
  *
  * @see Ongaro 2014; the shape and the message flow are those of etcd/raft
+ * @example
+ * import { MemoryStorage, RawNode } from 'skein/raft/core'
+ *
+ * const confState = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+ * const storage = new MemoryStorage({ snapshot: { index: 0, term: 0, confState, data: new Uint8Array() } })
+ * const node = new RawNode({ id: 1, storage, electionTick: 10, heartbeatTick: 1 })
+ * node.campaign()
+ * while (node.hasReady()) {
+ *   const { hardState, entries, messages, committedEntries } = node.ready()
+ *   if (hardState !== undefined) storage.setHardState(hardState)
+ *   storage.append(entries)
+ *   console.log('to send:', messages, 'to apply:', committedEntries)
+ *   node.advance()
+ * }
  */
 export class RawNode {
   /** The internal state, exposed only for checkInvariants and tests. */

@@ -22,6 +22,7 @@ export interface RaftDiskOpened {
   readonly repaired: Repair | undefined
 }
 
+/** The log and the snapshots of one Raft peer, in a directory. */
 export class RaftDisk {
   readonly #wal: Wal
   readonly #snapshots: Snapshots

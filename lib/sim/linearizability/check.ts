@@ -28,6 +28,14 @@ export type HistoryVerdict =
  * property. If several keys fail, the shortest counterexample is reported.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @see Herlihy, Wing 1990, "Linearizability: a correctness condition for concurrent objects", theorem 1
+ * @example
+ * import { checkHistory } from 'skein/sim'
+ *
+ * const { outcome } = checkHistory([
+ *   { client: 'a', op: 'put', key: 'x', value: 1, ok: true, invokeUs: 0, returnUs: 10 },
+ *   { client: 'b', op: 'get', key: 'x', value: null, ok: true, invokeUs: 20, returnUs: 30 },
+ * ])
+ * console.log(outcome) // violated: the read missed a write that had completed
  */
 export function checkHistory(history: readonly Operation[], { statesMax = 1_000_000 }: CheckOptions = {}): HistoryVerdict {
   if (!Number.isSafeInteger(statesMax) || statesMax < 1) {
