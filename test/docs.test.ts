@@ -48,6 +48,13 @@ t.test('the code of state-machines.md prints what its comments say', { timeout: 
   t.equal(stdout, 'true\n10\n990\n')
 })
 
+t.test('the code of deploy-from-code.md prints what the page shows', { timeout: 60_000 }, async (t) => {
+  const guide = page('guides/deploy-from-code')
+  const { status, stdout, stderr } = runBlock(t, 'deploy-from-code', blocks(guide, 'js')[0] as string)
+  t.equal(status, 0, stderr)
+  t.equal(stdout, blocks(guide, 'text')[0])
+})
+
 t.test('every JavaScript block parses', async (t) => {
   for (const path of documents) {
     for (const input of blocks(read(path), 'js')) {
@@ -104,7 +111,11 @@ t.test('the commands of secrets-and-configs.md create what the page describes', 
 })
 
 t.test('stack-files.md: the example is honoured to the last key', async (t) => {
-  const [yaml] = blocks(page('guides/stack-files'), 'yaml')
+  const [first, yaml] = blocks(page('guides/stack-files'), 'yaml')
+  t.match(parseStack(first as string, { stack: 'shop', dir: '/stack', env: {} }), {
+    services: { length: 2 },
+    findings: { problems: { length: 0 } },
+  })
   const { services, findings } = parseStack(yaml as string, { stack: 'shop', dir: '/stack', env: {} })
   t.strictSame(findings.problems, [])
   t.strictSame(findings.notHonoured, [])
