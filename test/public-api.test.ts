@@ -22,6 +22,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'interpolate',
     'loadEnvFile',
     'loadStack',
+    'loadStackText',
     'namespaceLabel',
     'nearest',
     'parseDurationMs',
