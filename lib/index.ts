@@ -7,6 +7,7 @@
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export { connect, writeBackup } from './client/index.js'
+export type { Authority, CertificateAuthority, Tokens } from './contract/authority.js'
 export type { BackupOptions } from './contract/backup.js'
 export type { Call, WaitingCall } from './contract/call.js'
 export type { Client, Cluster } from './contract/cluster.js'
@@ -29,6 +30,7 @@ export type {
   ScheduledTurn,
   Turn,
 } from './contract/leases.js'
+export type { Level, LevelStatus } from './contract/level.js'
 export type { LogLine } from './contract/logs.js'
 export type {
   Codec,
@@ -56,7 +58,7 @@ export type {
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
-export type { ReplaceOptions, Services } from './contract/services.js'
+export type { ReplaceOptions, ServiceRunOptions, Services } from './contract/services.js'
 export type {
   DeployOptions,
   DeployResult,

@@ -208,6 +208,49 @@ t.test('outside drivers/, only model/driver-abilities knows a driver by its name
   t.strictSame(found, [], 'ask `abilitiesOf` instead')
 })
 
+t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
+  // The process of the demo's peers is no door: it breaks its own links for the story.
+  const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'cli/demo/peer-process.ts'
+  const cannotCall = ['base', 'model', 'compose', 'contract', 'cli', 'web', 'offline', 'drivers']
+  // These files hold public functions of the package, and helpers that contact nobody.
+  const alsoAllowed = [
+    'client/connect.ts',
+    'client/backup-file.ts',
+    'peer/peer.ts',
+    'peer/options.ts',
+    'peer/directory/control-file-location.ts',
+    'security/join-token.ts',
+    'overlay/transport/addresses.ts',
+  ]
+  const inner = imports.filter(({ from, to }) => isDoor(from) && !cannotCall.includes(folderOf(to)) && !alsoAllowed.includes(to))
+  t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')
+  const publicNames = new Set([...(readFileSync(join(lib, 'index.ts'), 'utf8').match(/\w+/g) ?? []), 'deadlineMsMax'])
+  for (const file of files.map((each) => relative(lib, each)).filter(isDoor)) {
+    const text = readFileSync(join(lib, file), 'utf8')
+    const lists = [...text.matchAll(/\{([^{}]*)\} from '[./]*\/(?:contract|client)\//g)]
+    const names = lists.flatMap(([, list = '']) => list.match(/\w+/g) ?? []).filter((name) => !publicNames.has(name))
+    const casts = text.match(/\bas (?:any|never)\b|\bas unknown as (?!Args\b)|@ts-|createPeerOver/g) ?? []
+    if (names.length + casts.length > 0) t.fail(`lib/${file} goes past the public types: ${[...names, ...casts].join(', ')}`)
+  }
+  const hidden = files.filter(
+    (file) =>
+      /[\\/]contract[\\/]/.test(file) &&
+      /^ +(?:\/\*)?\*.*@internal/m.test(readFileSync(file, 'utf8').replace(/^\/\*\*[\s\S]*?\*\//gm, '')),
+  )
+  t.strictSame(hidden, [], 'no public type has a member that programs cannot see')
+})
+
+t.test('the code that loads a stack from text has no way to the disk or the environment', async (t) => {
+  const reached = new Set(['compose/load-text.ts'])
+  for (const file of reached) for (const each of imports) if (each.from === file && !each.typeOnly) reached.add(each.to)
+  t.ok(reached.has('compose/stack.ts'), 'the loader was found')
+  const outside = /'node:(?!(?:path|util|buffer|net|crypto)')|\bprocess\.(?:env|cwd|stdin)|\bimport\(/
+  t.strictSame(
+    [...reached].filter((file) => outside.test(readFileSync(join(lib, file), 'utf8'))),
+    [],
+  )
+})
+
 t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
   t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))

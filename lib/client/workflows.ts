@@ -1,9 +1,14 @@
 /** Adds the calls that are made of many calls. The larger ones are loaded on first use. */
+
 import type { Clock } from '../base/clock.js'
 import { type Logger, silentLogger } from '../base/logger.js'
-import { headOf, withoutRequestId } from '../contract/call-options.js'
+import type { Call } from '../contract/call.js'
+import { headOf, invalidOption, withoutRequestId } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { Coordination } from '../contract/leases.js'
+import type { Service } from '../contract/service-state.js'
+import { oneOffSpec } from '../model/one-off.js'
+import { levelOver } from './level.js'
 import { getStack, listStacks } from './stacks/read.js'
 import { removeStacks } from './stacks/remove.js'
 import { addressesOf } from './waiting/addresses.js'
@@ -25,6 +30,8 @@ export function withWorkflows(
   logger: Pick<Logger, 'warn'> = silentLogger,
 ): Omit<Cluster, keyof Coordination> {
   const world = { cluster, clock, logger }
+  const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
+    typeof service === 'object' && service !== null ? service : await cluster.services.get(service, withoutRequestId(o))
   return {
     ...cluster,
     services: {
@@ -32,11 +39,15 @@ export function withWorkflows(
       wait: (changed, o) => waitForServices(world, changed, o),
       async addresses(service, o) {
         headOf('services.addresses', o)
-        const call = withoutRequestId(o)
-        return await addressesOf(
-          { cluster, call },
-          typeof service === 'object' ? service : await cluster.services.get(service, call),
-        )
+        return await addressesOf({ cluster, call: withoutRequestId(o) }, await serviceOf(service, o))
+      },
+      async run(service, command, o) {
+        headOf('services.run', o, ['env'])
+        const { env, ...call } = o ?? {}
+        // Without a command, the task would start the service's image a second time.
+        if (!Array.isArray(command) || command.length === 0)
+          throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
+        return await cluster.jobs.run(oneOffSpec(await serviceOf(service, o), command, env), call)
       },
     },
     stacks: {
@@ -46,6 +57,7 @@ export function withWorkflows(
       get: (name, o) => getStack(cluster, name, o),
       remove: (name, o) => removeStacks(world, name, o),
     },
+    level: levelOver(world),
     waitFor: (goals, o) => waitForGoals(world, goals, o),
     doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(world, o),
   }

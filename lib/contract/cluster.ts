@@ -14,6 +14,7 @@ import type { Images, Registries } from './images.js'
 import type { Jobs } from './jobs.js'
 import type { KV } from './kv.js'
 import type { Coordination } from './leases.js'
+import type { Level } from './level.js'
 import type { Replication } from './machines.js'
 import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
@@ -99,6 +100,8 @@ export interface Cluster extends Topics, Coordination {
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next machine. */
   invite(role: NodeRole, o?: Call): Promise<string>
+  /** The feature level, which an upgrade raises. */
+  readonly level: Level
   /** Replaces the tokens in join strings. */
   readonly tokens: Tokens
   /** The cluster's certificate authority. */

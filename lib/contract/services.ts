@@ -5,6 +5,7 @@ import type { LogOptions } from '../drivers/driver.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
+import type { JobRun } from './jobs.js'
 import type { LogLine } from './logs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
@@ -22,6 +23,11 @@ export interface ReplaceOptions extends WaitingCall {
    * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
    */
   readonly takeFrom?: readonly string[]
+}
+
+export interface ServiceRunOptions extends Call {
+  /** Variables that win over the service's own. */
+  readonly env?: Readonly<Record<string, string>> | undefined
 }
 
 export interface Services extends ServiceRollouts {
@@ -87,6 +93,13 @@ export interface Services extends ServiceRollouts {
    * ERR_SKEIN_ROLLED_BACK, and ERR_SKEIN_NOT_CONVERGED last
    */
   wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
+  /**
+   * Runs a command once, as `jobs.run` does, in a fresh task with the service's image, variables, secrets and networks. The task
+   * receives none of the service's traffic.
+   * @example
+   * const { exitCode } = await (await cluster.services.run('web', ['node', 'migrate.mjs'])).wait()
+   */
+  run(service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun>
   /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   /**

@@ -212,6 +212,9 @@ class RunningPeer implements Peer {
   get waitFor() {
     return this.#api.waitFor
   }
+  get level() {
+    return this.#api.level
+  }
   get doctor() {
     return this.#api.doctor
   }

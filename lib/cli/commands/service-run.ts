@@ -2,7 +2,6 @@
 import type { Command } from 'commander'
 import { abortable } from '../../base/abort.js'
 import type { JobRun } from '../../contract/jobs.js'
-import { oneOffSpec } from '../../model/one-off.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodeOf, exitCodes } from '../exit-codes.js'
@@ -27,9 +26,9 @@ export function addServiceRun(service: Command, act: Act): void {
 
 async function runOnce(session: Session, ref: string, command: readonly string[], { env }: RunFlags): Promise<ExitCode> {
   const { output, world, signal } = session
-  const { services, jobs } = await session.cluster()
+  const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
-  const run = await jobs.run(oneOffSpec(service, command, env), session.call).catch((error: unknown) => {
+  const run = await services.run(service, command, { ...session.call, env }).catch((error: unknown) => {
     if (signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
       output.say('the command may have started, and then runs on: skein job ls lists it, and skein service rm stops it')
     throw error
