@@ -126,3 +126,12 @@ t.test('a private base image builds, and builds again while its registry is away
   await build(text, { context: contextWith('3') })
   t.equal(await runOn(engine, 'app', 'cat /from /v'), `${base}3`)
 })
+
+t.test('a stack that is given as text is built from the files that come with it', async (t) => {
+  const text = 'services: {web: {build: web, network_mode: none, command: sleep 600, stop_grace_period: 0s}}'
+  const files = { 'web/Dockerfile': 'FROM base:1\nCOPY . /in', 'web/d/ä.sh': '#!/bin/sh\necho enclosed', other: '' }
+  const { converged } = await peer.stacks.deploy({ name: 'text', text, files })
+  t.ok(converged)
+  t.equal(await runOn(engine, 'text_web', 'echo $(ls -A /in) $(/in/d/ä.sh)'), 'Dockerfile d enclosed')
+  await peer.stacks.remove('text')
+})
