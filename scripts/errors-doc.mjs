@@ -13,7 +13,20 @@ const rows = [...source.matchAll(/\/\*\* ((?:(?!\*\/)[\s\S])*?) ?\*\/\s+(ERR_SKE
 )
 const page = `# Errors
 
-One class, \`SkeinError\`: match on \`code\` with \`isSkeinError(error, code)\`; \`detail\` has the fields listed here. Generated from \`lib/base/errors.ts\` by \`scripts/errors-doc.mjs\`.
+Every error of skein is a \`SkeinError\`. Its \`code\` says what went wrong, and its \`detail\` has the fields in the last column.
+
+\`\`\`js
+import { isSkeinError } from 'skein'
+
+try {
+  await peer.services.get('web')
+} catch (error) {
+  if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+  console.log(error.detail.kind, error.detail.ref) // service web
+}
+\`\`\`
+
+\`scripts/errors-doc.mjs\` generates this page from \`lib/base/errors.ts\`.
 
 | code | what it means | detail |
 | --- | --- | --- |
