@@ -138,3 +138,11 @@ t.test('every link leads to an existing file and heading', async (t) => {
     }
   }
 })
+
+t.test('the index of the manual lists every page, and every page lies on a shelf', async (t) => {
+  const index = page('README')
+  for (const path of documents.filter((each) => each.startsWith('docs/') && each !== 'docs/README.md')) {
+    t.match(path, /^docs\/(start|guides|concepts|reference)\//)
+    t.ok(index.includes(`](${path.slice('docs/'.length)})`), `docs/README.md links to ${path}`)
+  }
+})

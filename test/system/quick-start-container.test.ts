@@ -1,0 +1,29 @@
+/** Runs the README's quick start with a container as written. The lab has no Docker Hub, so busybox stands in for nginx. */
+import t from 'tap'
+import { read } from '../documents.js'
+import { enterLab } from '../support/engine.js'
+import { consoleBlocks, skip, terminalsOf } from './terminals.js'
+
+const lab = await enterLab()
+t.setTimeout(300_000)
+
+t.test('the quick start with a container answers, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
+  const [, section = ''] = /## Quick start with a container\n(.*?)\n## /s.exec(read('README.md')) ?? []
+  const [first = '', second = ''] = consoleBlocks(section)
+  const engine = await lab.startEngine()
+  await engine.importBusybox('nginx:latest', {
+    files: { '/www/index.html': 'served by the container\n' },
+    changes: ['CMD ["httpd", "-f", "-h", "/www"]', 'STOPSIGNAL SIGKILL'],
+  })
+  const open = terminalsOf(t, { DOCKER_HOST: `unix://${engine.socket}` })
+  const peer = open(first)
+  try {
+    await peer.prints('is a manager')
+    const operator = open(second)
+    t.equal(await operator.exitCode, 0, operator.err + peer.err)
+    t.match(operator.out, 'served by the container\n')
+  } finally {
+    t.equal(await peer.interrupt(), 0, 'Ctrl-C stops the peer')
+  }
+  t.strictSame(await engine.leftovers(), [])
+})
