@@ -13,7 +13,7 @@ t.test('the quick start with a container answers, and leaves nothing in the engi
   const engine = await lab.startEngine()
   await engine.importBusybox('nginx:latest', {
     files: { '/www/index.html': 'served by the container\n' },
-    changes: ['CMD ["httpd", "-f", "-h", "/www"]', 'STOPSIGNAL SIGKILL'],
+    changes: ['CMD ["sh", "-c", "trap exit TERM; httpd -f -h /www & wait"]'],
   })
   const open = terminalsOf(t, { DOCKER_HOST: `unix://${engine.socket}` })
   const peer = open(first)
