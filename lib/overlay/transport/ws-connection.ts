@@ -1,16 +1,13 @@
 import type { TLSSocket } from 'node:tls'
 import type { WebSocket } from 'ws'
 import { messageOf } from '../../base/errors.js'
-import { bindingBytes, type LinkSide } from '../../security/index.js'
+import { bindingBytes } from '../../security/index.js'
 import type { Connection, ConnectionEnd, ConnectionUser } from './transport.js'
-import { PlainFrames, plainFrame } from './ws-frames.js'
 
 /** Label of the keying material that binds proofs to a connection (RFC 9266 §2). */
 const bindingLabel = 'EXPORTER-Channel-Binding'
-/** `ws` writes a frame's head and its payload as two chunks. Up to this size, copying both into one chunk costs less. */
-const smallBytesMax = 2048
 
-/** An upgraded socket. Plain frames take the short way of `ws-frames`, and `ws` handles all others. */
+/** An upgraded socket. */
 export class WsConnection implements Connection {
   readonly remote: string
   readonly certificate: Uint8Array | undefined
@@ -18,7 +15,6 @@ export class WsConnection implements Connection {
   readonly binding: Uint8Array
   readonly #socket: WebSocket
   readonly #tls: TLSSocket
-  readonly #side: LinkSide
   #user: ConnectionUser | undefined
   #end: ConnectionEnd | undefined
   #fault: Error | undefined
@@ -26,40 +22,20 @@ export class WsConnection implements Connection {
   #corks = 0
   #wasBurst = false
 
-  constructor(socket: WebSocket, tls: TLSSocket, remote: string, side: LinkSide) {
+  constructor(socket: WebSocket, tls: TLSSocket, remote: string) {
     this.remote = remote
     this.certificate = tls.getPeerX509Certificate()?.raw
     this.shown = tls.getX509Certificate()?.raw
     this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
     this.#socket = socket
     this.#tls = tls
-    this.#side = side
     // Pause until `open` supplies a receiver.
     socket.pause()
-    this.#read((message) => this.#user?.message(message))
+    socket.on('message', (message: Buffer) => this.#user?.message(message))
     socket.on('error', (error) => {
       this.#fault = error
     })
     socket.once('close', (code, reason) => this.#closed(code, reason.toString()))
-  }
-
-  /** Stands in for the reader of `ws` until a frame is not plain, which is usually the close frame. */
-  #read(take: (message: Buffer) => void): void {
-    const tls = this.#tls
-    const [general, ...others] = tls.listeners('data') as ((chunk: Buffer) => void)[]
-    if (general === undefined || others.length > 0) {
-      this.#socket.on('message', take) // this version of `ws` reads in another way
-      return
-    }
-    const frames = new PlainFrames(this.#side === 'dialler' ? 'acceptor' : 'dialler', take)
-    const plain = (chunk: Buffer): void => {
-      const rest = frames.add(chunk)
-      if (rest === undefined || tls.destroyed) return
-      this.#socket.on('message', take)
-      tls.on('data', general).off('data', plain)
-      general.call(tls, rest)
-    }
-    tls.on('data', plain).off('data', general)
   }
 
   get bufferedBytes(): number {
@@ -74,10 +50,7 @@ export class WsConnection implements Connection {
   }
 
   send(message: Uint8Array): void {
-    // Without compression `ws` queues nothing, so both ways keep their order.
-    if (message.length <= smallBytesMax && this.#socket.readyState === this.#socket.OPEN)
-      this.#tls.write(plainFrame(message, this.#side), this.#written)
-    else this.#socket.send(message, { binary: true }, this.#written)
+    this.#socket.send(message, { binary: true }, this.#written)
   }
 
   /** A send error is followed by `close`, which reports it. */

@@ -73,7 +73,7 @@ export class WsTransport implements Transport {
       socket.once('open', () => {
         signal.removeEventListener('abort', onAbort)
         socket.off('error', onError)
-        resolve(new WsConnection(socket, tls, target, 'dialler'))
+        resolve(new WsConnection(socket, tls, target))
       })
       // This listener stays after an abort: terminating a socket that is still connecting reports an error once more.
       const onError = (cause: Error): void => {
@@ -225,9 +225,7 @@ class WsListener implements Listener {
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
       this.#settle(socket)
       const { remoteAddress = 'unknown', remotePort = 0 } = request.socket
-      this.#accept(
-        new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort }), 'acceptor'),
-      )
+      this.#accept(new WsConnection(ws, socket as TLSSocket, formatHostPort({ host: remoteAddress, port: remotePort })))
     })
   }
 
