@@ -88,8 +88,6 @@ export class RaftRunner implements AsyncDisposable {
   #failure: unknown
   #stopped: Promise<void> | undefined
   readonly #turns = new Turns(() => this.#takeTurn())
-  /** The number of entries that were last appended together. */
-  #lastBatch = 0
   #knowsVoters = false
   readonly #counts = new RunnerCounts()
 
@@ -324,7 +322,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#roundTrips.arrived(from, messages, nowMs)
     this.#guard(() => this.#inbox.take(from, messages))
     this.#stragglers.look()
-    this.#wakeForInput()
+    this.#wake()
   }
 
   /**
@@ -407,12 +405,6 @@ export class RaftRunner implements AsyncDisposable {
     if (this.#phase === 'running') this.#turns.afterPoll()
   }
 
-  /** Like `wake`, but without waiting for further input while writes come one at a time. */
-  #wakeForInput(): void {
-    if (this.#phase === 'running' && this.#lastBatch === 1 && this.#proposals.size <= 1) this.#turns.early()
-    else this.#wake()
-  }
-
   /** Carries out the core's pending work: sends messages, starts writes and applies committed entries. */
   #takeTurn(): void {
     if (this.#phase !== 'running') return
@@ -447,10 +439,7 @@ export class RaftRunner implements AsyncDisposable {
 
   #route(ready: Ready): void {
     this.#counts.readyBatches++
-    if (ready.entries.length > 0) {
-      this.#lastBatch = ready.entries.length
-      this.#counts.readyWith(ready.entries)
-    }
+    if (ready.entries.length > 0) this.#counts.readyWith(ready.entries)
     this.#reader.leaves()
     if (ready.softState !== undefined) this.#softStateChanged(ready.softState.raftState)
     if (ready.snapshot !== undefined) this.#applier.restoring(ready.snapshot.index)
@@ -566,7 +555,7 @@ export class RaftRunner implements AsyncDisposable {
     try {
       this.#refuseUnlessRunning()
       const outcome = put()
-      this.#wakeForInput()
+      this.#wake()
       return outcome
     } catch (error) {
       if (error instanceof SkeinBug) this.#fail(error)
