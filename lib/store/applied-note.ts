@@ -3,7 +3,6 @@
  * The note is written late and not synced, so it is never ahead of the log. A log that ends before the noted index has lost
  * entries.
  */
-import { Allowance } from '../base/allowance.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { isSkeinError } from '../base/errors.js'
@@ -15,8 +14,6 @@ import { forgetTables, tablesRoot } from './forget-tables.js'
 const key = makeKey(tablesRoot, 'noted')
 /** Updates within this time share one write. */
 const writeDelayMs = 50
-/** The delay under lasting load, where twenty writes a second would slow the cluster's writes by a few percent. */
-const busyDelayMs = 500
 const noteBytesMax = 64
 
 export class AppliedNote {
@@ -25,7 +22,6 @@ export class AppliedNote {
   readonly #ended = deferred<unknown>()
   /** The index noted before this process started, or 0 if there is no readable note. */
   readonly foundIndex: number
-  readonly #quickWrites = new Allowance(20, 1)
   #index: number
   #writtenIndex: number
   #cancelTimer: (() => void) | undefined
@@ -56,8 +52,7 @@ export class AppliedNote {
     this.#index = Math.max(index, this.#index)
     if (this.#isOver || this.#index === this.#writtenIndex) return
     if (this.#cancelTimer !== undefined) return
-    const delayMs = this.#quickWrites.take(this.#clock.now()) ? writeDelayMs : busyDelayMs
-    this.#cancelTimer = this.#clock.after(delayMs, () => this.#write())
+    this.#cancelTimer = this.#clock.after(writeDelayMs, () => this.#write())
   }
 
   /** Writes the pending index. Idempotent. The caller owns the storage and closes it. */

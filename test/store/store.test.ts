@@ -99,7 +99,7 @@ t.test('the applied index is written after a short delay, once for several entri
   t.equal(storage.batches.length, 2)
 })
 
-t.test('lasting writes are noted less often, and the last index is noted all the same', async (t) => {
+t.test('the note lags lasting writes by 50 ms, as it lags a single write', async (t) => {
   const storage = new RecordingStorage()
   const { store, clock, submit } = await openHarness({ storage })
   for (let count = 0; count < 200; count++) {
@@ -107,9 +107,7 @@ t.test('lasting writes are noted less often, and the last index is noted all the
     clock.advance(50)
     await storage.settled()
   }
-  t.ok(storage.batches.length > 20 && storage.batches.length < 60, `${storage.batches.length} notes in 10 s`)
-  clock.advance(500)
-  await storage.settled()
+  t.equal(storage.batches.length, 200)
   t.equal((await openHarness({ storage })).store.reachedIndex, store.appliedIndex)
 })
 
