@@ -76,13 +76,8 @@ export async function bundle(root) {
     copied.add(file)
     const target = join(types, relative(join(root, 'dist', 'lib'), file))
     mkdirSync(dirname(target), { recursive: true })
-    const text = readFileSync(file, 'utf8')
-    // Tabs make the package smaller.
-    writeFileSync(
-      target,
-      text.replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4)),
-    )
-    for (const [, path] of text.matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
+    copyFileSync(file, target)
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
       copyTypes(join(dirname(file), `${path}.d.ts`))
   }
 }
