@@ -86,7 +86,7 @@ await t.test('an app that is bundled into one file serves its ports, and ends by
       connect(9090, '127.0.0.1').end('bundled').on('close', () => peer.stop()).pipe(process.stdout)
     })`
   const outfile = join(lab.dir(), 'app.cjs')
-  const external = ['classic-level', 'dockerode', 'acme-client']
+  const external = ['classic-level', 'acme-client']
   buildSync({ stdin: { contents, resolveDir: '/' }, outfile, bundle: true, platform: 'node', external, logLevel: 'error' })
   const result = spawnSync(process.execPath, [outfile], { encoding: 'utf8', timeout: 120_000 })
   t.match(result, { status: 0, stdout: /bundled$/, stderr: /shares the event loop/ })

@@ -3,7 +3,7 @@ import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import { lastingRejection } from '../../model/image.js'
 
-/** Rejections that last although the image and its mounts are fine. */
+/** Rejections that last although the image and its mounts are fine. Only workers before 0.5.0 need dockerode. */
 const unfitNode = /on node \S+ (?:is taken|needs privileges)|need the package dockerode|no space left on device/
 /** Reasons of the scheduler that last until an operator acts. An engine that is down or slow often recovers by itself. */
 const unfitEngine = /Docker engine is (?:too old|full)/

@@ -31,8 +31,8 @@ import { PayloadFiles } from './payload-files.js'
 import { TaskData } from './task-data.js'
 
 /**
- * Runs each task as a container of the Docker engine on this machine. It needs the package dockerode, which it loads on first
- * use. Containers survive a crash of the peer, and its next start takes them over. See docs/guides/containers.md.
+ * Runs each task as a container of the Docker engine on this machine. Containers survive a crash of the peer, and its next start
+ * takes them over. See docs/guides/containers.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @example
  * import { createPeer, dockerDriver, processDriver } from 'skein'
@@ -225,7 +225,6 @@ class DockerDriver {
     try {
       const info = await this.#ready()
       admit(task, info, this.#settings)
-      await this.#engine.requireClient()
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)

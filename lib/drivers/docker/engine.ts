@@ -1,10 +1,8 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
 
-import { Agent, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
+import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { inspect } from 'node:util'
-import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 
@@ -31,12 +29,14 @@ export interface EngineSetup {
   } | null
 }
 
+type Method = 'GET' | 'POST' | 'DELETE'
+
 export interface EngineRequest {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
   readonly body?: object
   /** A tar archive that `stream` sends instead of `body`. */
   readonly file?: Readable
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<OutgoingHttpHeaders>
   readonly signal?: AbortSignal | undefined
   /** For a stream, the deadline covers only its opening. Default two minutes; Infinity for none. */
   readonly timeoutMs?: number
@@ -48,11 +48,7 @@ const oldestMinor = 41
 const newestMinor = 47
 /** A busy engine can take a minute to create a container. A longer deadline only delays the report of a hung engine. */
 const requestTimeoutMs = 120_000
-/** dockerode formats each request for its debug log, even if that is off. The agent would bring in every open socket. */
-const opaque = { [inspect.custom]: () => 'Agent' }
-/** A computed name keeps an app's bundler from requiring the optional package. */
-const clientName = ['docker', 'ode'].join('')
-const successes = { 101: true, 200: true, 201: true, 204: true, 304: true }
+const successes = [200, 201, 204, 304]
 
 /** Picks the API version. An engine that has dropped all known versions gets its oldest. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
@@ -86,10 +82,8 @@ export function ignoring(...statuses: readonly number[]): (error: unknown) => un
 export class Engine {
   readonly socket: string
   /** Connections are not reused: an engine that shuts down refuses new ones, but still answers on old ones. */
-  readonly #agent = Object.assign(new Agent({ keepAlive: false }), opaque)
+  readonly #agent = new Agent({ keepAlive: false })
   #api: string | undefined
-  #client: { readonly api: string; readonly docker: Dockerode } | undefined
-  #clientUrl: string | undefined
   #version: EngineVersion | undefined
   #isClosed = false
 
@@ -110,86 +104,40 @@ export class Engine {
     return this.#version ?? (await this.read<EngineVersion>('/version', { signal }))
   }
 
-  /** A client for the negotiated version. @throws {SkeinError} ERR_SKEIN_NO_DRIVER if dockerode is not installed */
-  async client(): Promise<Dockerode> {
-    const Client = await loadDockerode()
-    if (this.#api === undefined) await this.greet(requestTimeoutMs)
-    const api = this.#api as string
-    if (this.#client?.api !== api) {
-      // The undefined keys override what dockerode takes from DOCKER_HOST and its relatives.
-      const local = { host: undefined, timeout: undefined, protocol: 'http', agent: this.#agent } as const
-      this.#client = { api, docker: new Client({ ...local, socketPath: this.socket, version: `v${api}` }) }
-    }
-    return this.#client.docker
-  }
-
-  /** Checks for dockerode without loading it, if possible. @throws {SkeinError} ERR_SKEIN_NO_DRIVER */
-  async requireClient(): Promise<void> {
-    try {
-      this.#clientUrl ??= import.meta.resolve(clientName)
-    } catch {
-      await this.client() // the package is missing, or a bundle has no `import.meta`
-    }
-  }
-
   read<T>(path: string, request: EngineRequest = {}): Promise<T> {
     return this.call('GET', path, request)
   }
 
-  /** Exchanges JSON without dockerode, whose loading would delay a node's first container by a quarter of a second. */
-  call<T = unknown>(method: 'GET' | 'POST' | 'DELETE', path: string, request: EngineRequest = {}): Promise<T> {
-    const prefix = path === '/version' || this.#api === undefined ? '' : `/v${this.#api}`
+  /** Exchanges JSON. */
+  call<T = unknown>(method: Method, path: string, request: EngineRequest = {}): Promise<T> {
     return this.#within(request, async (signal) => {
-      const options = {
-        method,
-        socketPath: this.socket,
-        path: prefix + withQuery(path, request),
-        headers: { 'Content-Type': 'application/json', ...request.headers },
-        agent: this.#agent,
-        signal,
-      }
-      const response = await new Promise<IncomingMessage>((resolve, reject) =>
-        httpRequest(options, resolve).on('error', reject).end(JSON.stringify(request.body)),
-      )
-      const { statusCode = 0 } = response
+      const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
       const answer = await text(response)
-      const body = /^(?:[[{]|null)/.test(answer) ? JSON.parse(answer) : undefined
-      if (statusCode in successes && (body !== undefined || method !== 'GET')) return body as T
-      throw Object.assign(new Error(body?.message ?? answer), { statusCode })
+      const body = jsonIn(answer)
+      if (isSuccess(response) && (body !== undefined || method !== 'GET')) return body as T
+      throw refusalOf(response, answer)
     })
   }
 
   /** Opens a response as a stream. The caller destroys it. */
-  stream(method: 'GET' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
-    return this.#dial({ method, isStream: true }, path, request)
+  async stream(method: 'GET' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
+    if (this.#api === undefined) await this.greet(requestTimeoutMs)
+    return await this.#within(request, async (signal) => {
+      const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))
+      if (isSuccess(response)) return response
+      throw refusalOf(response, await text(response))
+    })
   }
 
-  /** Upgrades a request to a two-way connection. The caller destroys it. */
-  hijack(path: string, request: EngineRequest): Promise<Duplex> {
-    return this.#dial({ method: 'POST', isStream: true, hijack: true }, path, request)
+  /** Upgrades a request to a two-way connection of raw bytes. The caller destroys it. */
+  async hijack(path: string, request: EngineRequest): Promise<Duplex> {
+    if (this.#api === undefined) await this.greet(requestTimeoutMs)
+    return await this.#upgrade(this.#versioned(path), 'tcp', request)
   }
 
   /** Turns a request without a body into a connection of another protocol. The caller destroys it. */
   upgrade(path: string, protocol: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<Duplex> {
-    const options = {
-      method: 'POST',
-      socketPath: this.socket,
-      path,
-      headers: { ...headers, Connection: 'Upgrade', Upgrade: protocol },
-    }
-    return this.#within({ signal }, (overdue) => {
-      return new Promise((resolve, reject) => {
-        const request = httpRequest({ ...options, agent: this.#agent, signal: overdue }, (response) => {
-          const { statusCode } = response.resume()
-          reject(Object.assign(new Error(`the engine answers ${path} with HTTP ${statusCode}`), { statusCode }))
-        })
-        request.on('error', reject).end()
-        request.on('upgrade', (_response, socket, head) => {
-          socket.unshift(head)
-          resolve(socket)
-        })
-      })
-    })
+    return this.#upgrade(path, protocol, { headers, signal })
   }
 
   /** Whether a request failed because the engine stops. An engine that shuts down fails the requests under way in many ways. */
@@ -211,21 +159,36 @@ export class Engine {
     this.#agent.destroy()
   }
 
-  /** Uses dockerode's modem directly: its helper methods repeat a body in the URL, with all variables of a task. */
-  async #dial<T>(how: object, path: string, request: EngineRequest): Promise<T> {
-    const { modem } = await this.client()
-    const options = { _query: definedIn(request.query), _body: request.body ?? {} }
-    return await this.#within(request, (abortSignal) => {
-      const dial = {
-        ...how,
-        path: `${path}?`,
-        options,
-        file: request.file,
-        headers: { ...request.headers },
-        abortSignal,
-        statusCodes: successes,
-      }
-      return new Promise<T>((resolve, reject) => modem.dial(dial, (error, data) => (error ? reject(error) : resolve(data as T))))
+  #versioned(path: string): string {
+    return path === '/version' || this.#api === undefined ? path : `/v${this.#api}${path}`
+  }
+
+  #send(method: Method, path: string, { query, body, file, headers }: EngineRequest, signal: AbortSignal): ClientRequest {
+    const request = httpRequest({
+      method,
+      socketPath: this.socket,
+      path: query === undefined ? path : `${path}?${new URLSearchParams(definedIn(query))}`,
+      headers: { 'Content-Type': file === undefined ? 'application/json' : 'application/tar', ...headers },
+      agent: this.#agent,
+      signal,
+    })
+    if (file === undefined) return request.end(JSON.stringify(body))
+    return file.on('error', (error) => request.destroy(error)).pipe(request)
+  }
+
+  #upgrade(path: string, protocol: string, request: EngineRequest): Promise<Duplex> {
+    const headers = { ...request.headers, Connection: 'Upgrade', Upgrade: protocol }
+    return this.#within(request, (signal) => {
+      const sent = this.#send('POST', path, { ...request, headers }, signal)
+      return new Promise((resolve, reject) => {
+        sent.on('upgrade', (_response, socket, head) => {
+          socket.unshift(head)
+          resolve(socket)
+        })
+        responseTo(sent)
+          .then(async (response) => refusalOf(response, await text(response)))
+          .then(reject, reject)
+      })
     })
   }
 
@@ -254,8 +217,7 @@ export class Engine {
 
   #explained(cause: unknown): Error {
     const statusCode = statusOf(cause)
-    const said = messageOf(cause).replace(/^\(HTTP code \d+\) unexpected - /, '')
-    if (statusCode !== undefined) return Object.assign(new Error(said.trim()), { statusCode })
+    if (statusCode !== undefined) return Object.assign(new Error(messageOf(cause).trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
     const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'
     const words = `the Docker engine at ${this.socket} ${problem}`
@@ -267,17 +229,24 @@ function definedIn(query: EngineRequest['query'] = {}): Record<string, string> {
   return Object.fromEntries(Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]])))
 }
 
-function withQuery(path: string, { query }: EngineRequest): string {
-  return query === undefined ? path : `${path}?${new URLSearchParams(definedIn(query))}`
+/** The listener for errors stays, because a request can fail after its response has begun. */
+function responseTo(request: ClientRequest): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => request.on('response', resolve).on('error', reject))
 }
 
-async function loadDockerode(): Promise<typeof Dockerode> {
+function isSuccess({ statusCode = 0 }: IncomingMessage): boolean {
+  return successes.includes(statusCode)
+}
+
+function jsonIn(answer: string): unknown {
   try {
-    return ((await import(clientName)) as { default: typeof Dockerode }).default
-  } catch (cause) {
-    if (!String((cause as NodeJS.ErrnoException).code).endsWith('MODULE_NOT_FOUND')) throw cause
-    const words =
-      'containers need the package dockerode; run `npm install dockerode` where skein is installed (with -g for a global skein), then restart the peer'
-    throw new SkeinError('ERR_SKEIN_NO_DRIVER', words, { driver: 'docker', available: [] }, { cause })
+    return /^(?:[[{]|null)/.test(answer) ? JSON.parse(answer) : undefined
+  } catch {
+    return undefined // the caller reports the text
   }
+}
+
+function refusalOf({ statusCode = 0 }: IncomingMessage, answer: string): Error {
+  const { message, error } = (jsonIn(answer) ?? {}) as { readonly message?: string; readonly error?: string }
+  return Object.assign(new Error(message || error || answer || `the engine answers with HTTP ${statusCode}`), { statusCode })
 }

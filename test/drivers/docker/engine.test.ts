@@ -1,6 +1,5 @@
-import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -53,14 +52,18 @@ t.test('an engine that is too old is reported on the founding node and on the ta
   t.match(why, /\(old\) the Docker engine is too old: 19.03.1 .* 20.10/)
 })
 
-t.test('without dockerode the error names the command that installs it', async (t) => {
-  const cwd = scratch(t)
-  for (const part of ['base', 'drivers/docker'])
-    cpSync(new URL(`../../../lib/${part}`, import.meta.url), join(cwd, part), { recursive: true })
-  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
-  const script =
-    'import("./drivers/docker/engine.js").then(({ Engine }) => new Engine("none").client()).catch((e) => console.log(e.message))'
-  t.match(spawnSync(process.execPath, ['-e', script], { cwd, encoding: 'utf8' }).stdout, 'npm install dockerode')
+t.test("a refused stream or upgrade carries the engine's status and words", async (t) => {
+  const socket = join(scratch(t), 'docker.sock')
+  const server = createServer(({ url }, response) => {
+    if (url === '/version') response.end(JSON.stringify({ Version: '27', ApiVersion: '1.47' }))
+    else response.writeHead(409).end(JSON.stringify({ message: `not now: ${url}` }))
+  }).listen(socket)
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  const engine = new Engine(socket)
+  const query = { tail: 1, since: undefined }
+  await t.rejects(engine.stream('GET', '/logs', { query }), { statusCode: 409, message: /^not now: \/v1.47\/logs\?tail=1$/ })
+  await t.rejects(engine.hijack('/start', { body: {} }), { statusCode: 409, message: 'not now: /v1.47/start' })
 })
 
 t.test("an app's own driver named docker runs tasks without an image", async (t) => {

@@ -103,7 +103,6 @@ export class HostCheck {
     let info: EngineInfo
     try {
       info = await this.#world.ready()
-      await this.#world.engine.requireClient()
     } catch (error) {
       const [text = '', ...remedy] = messageOf(error).split('; ')
       const unit = messageOf(error).endsWith(closedSocketWords) ? ', or add `SupplementaryGroups=docker` to the unit' : ''

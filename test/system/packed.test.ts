@@ -1,0 +1,64 @@
+/** The packed package in an empty project, with its dependencies and no optional peer, builds and runs containers. */
+import { execFile, execFileSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { root } from '../documents.js'
+import { enterLab } from '../support/engine.js'
+import { publish } from '../support/engine-cli.js'
+
+const lab = await enterLab()
+t.setTimeout(300_000)
+
+/** Does what `npm install` does, without a registry: the lock file tells which packages users get. */
+function install(project: string): void {
+  const flags = ['--silent', '--ignore-scripts', '--offline', '--no-update-notifier', '--pack-destination', project]
+  const archive =
+    execFileSync('npm', ['pack', ...flags], { cwd: root, encoding: 'utf8' })
+      .trim()
+      .split('\n')
+      .at(-1) ?? ''
+  const own = join(project, 'node_modules', 'skein')
+  mkdirSync(own, { recursive: true })
+  execFileSync('tar', ['xzf', join(project, archive), '-C', own, '--strip-components=1'])
+  const lock = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
+  for (const [path, { dev }] of Object.entries<{ readonly dev?: boolean }>(lock.packages))
+    if (path !== '' && !dev && existsSync(join(root, path)))
+      cpSync(join(root, path), join(project, path), { recursive: true, dereference: true })
+}
+
+const app = `
+import { createPeer, dockerDriver } from 'skein'
+
+const [socket, base, context] = process.argv.slice(2)
+const peer = await createPeer({ drivers: [dockerDriver({ socket })] })
+const dockerfileInline = 'FROM ' + base + '\\nRUN echo built > /note'
+const { image } = await peer.images.build({ context, image: 'app', network: 'host', dockerfileInline })
+for (const [name, from] of [['pulled', base + '-other'], ['built', image]]) {
+  const task = { image: from, command: ['sh', '-c', 'echo ' + name + ' runs; exec sleep 600'], stopGraceMs: 0 }
+  await peer.services.create({ name, task, update: { monitorMs: 100 } }, { wait: true, deadlineMs: 120_000 })
+  for await (const { text } of peer.services.logs(name, { follow: true })) {
+    console.log(text)
+    break
+  }
+}
+const onOutput = (_stream, data) => process.stdout.write(data)
+console.log(await peer.tasks.exec('built.1', ['cat', '/note'], { onOutput }))
+await peer.stop()
+`
+
+t.test('a project that has only skein pulls, builds, runs, reads logs and runs commands', async (t) => {
+  const [engine, registry] = await Promise.all([lab.startEngine(), lab.startRegistry()])
+  const base = `${registry.address}/base:1`
+  for (const name of [base, `${base}-other`]) {
+    await engine.importBusybox(name)
+    await publish(engine, name)
+  }
+  const project = lab.dir()
+  install(project)
+  t.notOk(existsSync(join(project, 'node_modules', 'dockerode')))
+  writeFileSync(join(project, 'app.mjs'), app)
+  const { stdout } = await promisify(execFile)(process.execPath, ['app.mjs', engine.socket, base, lab.dir()], { cwd: project })
+  t.equal(stdout, 'pulled runs\nbuilt runs\nbuilt\n0\n')
+})
