@@ -1,7 +1,7 @@
 /** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
 import { namesOn, RouteTable } from '../../lib/discovery/index.js'
 import { bindUdp } from '../../lib/ingress/bind.js'
-import { Counters } from '../../lib/ingress/proxy/context.js'
+import { Counters } from '../../lib/ingress/proxy/counters.js'
 import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
 import { type NetworkView, resolveName } from '../../lib/ingress/proxy/names/answer-name.js'
 import { DnsServer } from '../../lib/ingress/proxy/names/dns-server.js'

@@ -1,6 +1,7 @@
 import { compareBytes } from '../base/bytes.js'
 import type { Message } from '../raft/core/messages.js'
-import type { ConfState, Entry, RaftId, Ready, Snapshot } from '../raft/core/state.js'
+import type { Ready } from '../raft/core/ready.js'
+import type { ConfState, Entry, RaftId, Snapshot } from '../raft/core/state.js'
 import { configFault, configText, hasQuorum, quorumsMeet } from './configurations.js'
 import { NodeView } from './node-view.js'
 import type { SimDisk } from './sim-disk.js'

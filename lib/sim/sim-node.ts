@@ -5,15 +5,8 @@ import { isRaftError } from '../raft/core/errors.js'
 import { checkInvariants } from '../raft/core/invariants.js'
 import type { Message } from '../raft/core/messages.js'
 import { RawNode } from '../raft/core/raw-node.js'
-import {
-  APPEND_THREAD,
-  APPLY_THREAD,
-  type ConfState,
-  type Entry,
-  type RaftId,
-  type Ready,
-  type Snapshot,
-} from '../raft/core/state.js'
+import type { Ready } from '../raft/core/ready.js'
+import { APPEND_THREAD, APPLY_THREAD, type ConfState, type Entry, type RaftId, type Snapshot } from '../raft/core/state.js'
 import { Succession } from '../raft/core/succession.js'
 import { configText, membersOf } from './configurations.js'
 import type { NodeView } from './node-view.js'

@@ -5,7 +5,7 @@ const transfer = 'transfer.ts'
 export const readsAndTransfers = [
   {
     name: 'answers a read without a quorum',
-    file: reads,
+    file: 'read-queue.ts',
     find: 'const upTo = voters.committedIndex(this)',
     replace: 'const upTo = voters.incoming.size === 0 ? 0 : this.#position',
     safety: true,
@@ -23,7 +23,7 @@ export const readsAndTransfers = [
   },
   {
     name: 'the answer to an earlier heartbeat confirms a later read',
-    file: reads,
+    file: 'read-queue.ts',
     find: 'if (position <= this.#position && position > this.ackedIndex(id)) this.#acked.set(id, position)',
     replace: 'if (position > 0) this.#acked.set(id, this.#position)',
     safety: true,

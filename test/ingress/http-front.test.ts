@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { bindTcp } from '../../lib/ingress/bind.js'
-import { Counters } from '../../lib/ingress/proxy/context.js'
+import { Counters } from '../../lib/ingress/proxy/counters.js'
 import { Front, httpLimits } from '../../lib/ingress/proxy/http/front.js'
 import { sendRaw } from '../support/web.js'
 

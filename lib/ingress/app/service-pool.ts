@@ -4,9 +4,8 @@ import { connect, type Socket } from 'node:net'
 import type { Clock } from '../../base/clock.js'
 import type { HostPort } from '../../base/host-port.js'
 import type { Balancer } from '../../discovery/index.js'
+import type { Destination } from '../destination.js'
 import { type Gateway, type GatewayReply, lineOf, readLine } from '../gateway-protocol.js'
-import type { Destination } from '../proxy/dialer.js'
-import { ignore } from '../proxy/splice.js'
 
 export interface PoolWorld {
   readonly balancer: Balancer
@@ -142,3 +141,6 @@ function retire(connection: Connection): void {
 function keyOf(task: string | undefined, { port }: Destination): string {
   return `${task} ${port.name} ${port.target}`
 }
+
+/** Every socket error is followed by `close`. */
+function ignore(): void {}

@@ -7,12 +7,8 @@ import type { AssignedTask } from '../../contract/peers/session.js'
 import { type RouteTable, stackOf, variablesFor } from '../../discovery/index.js'
 import { hasOwnAddress } from '../../model/port.js'
 import type { ServiceVariable } from '../../model/service-route.js'
+import type { LocalAddress } from '../destination.js'
 import type { TaskPorts } from './task-ports.js'
-
-export interface LocalAddress extends Pick<ServiceVariable, 'service' | 'localPort'> {
-  /** An app may also give the port's number. */
-  readonly portName?: string | number | undefined
-}
 
 interface Held {
   readonly address: LocalAddress

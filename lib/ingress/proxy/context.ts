@@ -1,6 +1,7 @@
 /** What the parts of a proxy share. */
 import type { Balancer, RouteTable } from '../../discovery/index.js'
 import type { ServiceRoute } from '../../model/service-route.js'
+import type { Counters } from './counters.js'
 import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'
 import type { LocalTasks, TaskConnection } from './local-tasks.js'
@@ -33,17 +34,4 @@ export interface ProxyPart {
   refresh(): void
   /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
   finish?(): void
-}
-
-/** Counts events. `peer.metrics()` shows each count as `skein_ingress_NAME_total`. */
-export class Counters {
-  readonly #counts = new Map<string, number>()
-
-  add(name: string): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
-  }
-
-  metrics(): Readonly<Record<string, number>> {
-    return Object.fromEntries([...this.#counts].map(([name, count]) => [`skein_ingress_${name}_total`, count]))
-  }
 }

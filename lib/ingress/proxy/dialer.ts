@@ -2,25 +2,15 @@
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import { type Balancer, type Choice, findPort, type PortRef, type RouteTable } from '../../discovery/index.js'
+import type { Balancer, RouteTable } from '../../discovery/index.js'
 import { holdMsMax } from '../../model/http-route.js'
-import type { ServiceRoute, TaskRoute } from '../../model/service-route.js'
-import type { Counters } from './context.js'
-import type { Carries } from './drain-rules.js'
+import type { TaskRoute } from '../../model/service-route.js'
+import type { Destination } from '../destination.js'
+import type { Counters } from './counters.js'
 import { Holds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
 import type { Notice } from './tunnel/tunnel.js'
 import type { Tunnels } from './tunnel/tunnels.js'
-
-export interface Destination extends Choice {
-  readonly port: PortRef
-  /** Default 'tcp'. */
-  readonly carries?: Carries
-  /** Connect to this task only, by id. */
-  readonly task?: string | undefined
-  /** Offers an idle connection from an earlier `dial` to the chosen task. */
-  reuse?(task: string): Duplex | undefined
-}
 
 export interface Connected {
   /** Task id. */
@@ -49,11 +39,6 @@ const avoidMs = 50
 /** Longer than the second between two notices about an unhealthy task. */
 const unhealthyMs = 1_500
 const pauseMs = { first: 10, most: 200 }
-
-/** A port of a service, balanced as the service declares for that port. */
-export function destinationAt({ id, ports }: ServiceRoute, port: PortRef): Destination {
-  return { service: id, port, balance: findPort(ports, port)?.balance }
-}
 
 export class Dialer {
   readonly holds = new Holds()

@@ -1,11 +1,6 @@
 /** Which connections a stopping task or peer waits for. Pure. */
 import { defaultDrainMs } from '../../model/port.js'
-
-/**
- * What a connection carries. With `http`, the node that took the request closes the connection when it is no longer needed.
- * `session` is TCP from a task or an app that called the service by name: mostly a pool or a subscription, which reconnects.
- */
-export type Carries = 'tcp' | 'session' | 'http'
+import type { Carries } from '../destination.js'
 
 export interface Drain {
   /** The service's own drain time. */

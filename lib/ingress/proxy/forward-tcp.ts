@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
+import type { Destination } from '../destination.js'
 import type { ProxyContext } from './context.js'
-import type { Destination } from './dialer.js'
 import { reset, splice } from './splice.js'
 
 /** Passes a client to a task. The client is reset if no task accepts. */

@@ -1,7 +1,8 @@
 /** Forwards UDP. All datagrams from one client address and port form a session, which stays with one task. */
 import type { RemoteInfo, Socket } from 'node:dgram'
+import type { Destination } from '../destination.js'
 import type { ProxyContext } from './context.js'
-import type { Connected, Destination } from './dialer.js'
+import type { Connected } from './dialer.js'
 
 /** Each session is a socket on the task's node. At this limit the least recently used session of the port ends. */
 const sessionsMax = 4_096

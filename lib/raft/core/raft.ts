@@ -11,7 +11,7 @@ import { RaftLog } from './log.js'
 import { Tracker } from './membership.js'
 import { type Message, type MessageFields, type MessageType, makeMessage } from './messages.js'
 import type { ResolvedRaftOptions } from './options.js'
-import { ReadQueue } from './reads.js'
+import { ReadQueue } from './read-queue.js'
 import { type HardState, NONE, type RaftId, type RaftState, type ReadState, type SoftState } from './state.js'
 import { abortTransfer } from './transfer.js'
 

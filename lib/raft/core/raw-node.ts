@@ -16,6 +16,7 @@ import {
 } from './messages.js'
 import { type RaftOptions, resolveRaftOptions } from './options.js'
 import { Raft } from './raft.js'
+import type { Ready } from './ready.js'
 import { applyConfChange } from './reconfigure.js'
 import {
   APPEND_THREAD,
@@ -26,7 +27,6 @@ import {
   type HardState,
   NONE,
   type RaftId,
-  type Ready,
   type SoftState,
 } from './state.js'
 import { type BasicStatus, basicStatusOf, type RaftStatus, statusOf } from './status.js'

@@ -1,5 +1,3 @@
-import type { Message } from './messages.js'
-
 /** A raft id: a random integer from 1 to 2^48 - 1, never reused (thesis §4.4: a server that lost its log is a new server). */
 export type RaftId = number
 
@@ -70,23 +68,6 @@ export interface ConfChange {
 export interface ReadState {
   readonly index: number
   readonly requestCtx: Uint8Array
-}
-
-/**
- * The work that the runner must do next. With synchronous storage the order is: persist (hard state, snapshot and entries in one
- * write), send, apply, advance. With asynchronous storage, `messages` carries the same work as MsgStorageAppend and
- * MsgStorageApply. A MsgStorageAppend whose term, vote and commit are all 0 carries no hard state.
- */
-export interface Ready {
-  readonly softState?: SoftState
-  readonly hardState?: HardState
-  readonly readStates: readonly ReadState[]
-  /** Must be written to the log before the `messages` that depend on them are sent. */
-  readonly entries: readonly Entry[]
-  readonly snapshot?: Snapshot
-  readonly committedEntries: readonly Entry[]
-  readonly messages: readonly Message[]
-  readonly mustSync: boolean
 }
 
 /** The log as the core reads it: synchronous, answered from memory. */

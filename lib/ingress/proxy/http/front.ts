@@ -2,7 +2,7 @@
 import { createServer, IncomingMessage, type Server, ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type SecureContext, type Server as TlsServer } from 'node:tls'
-import type { Counters } from '../context.js'
+import type { Counters } from '../counters.js'
 import { ignore } from '../splice.js'
 import { type Origin, wantsUpgrade } from './messages.js'
 

@@ -5,7 +5,7 @@ import { connect, isIPv6, type Socket } from 'node:net'
 import { deferred } from '../../../base/deferred.js'
 import type { HostPort } from '../../../base/host-port.js'
 import type { Protocol } from '../../../model/port.js'
-import type { Counters } from '../context.js'
+import type { Counters } from '../counters.js'
 import { ignore } from '../splice.js'
 import { answer, codes, type Found, failure, type Query, queryBytesMax, readQuery } from './dns-messages.js'
 

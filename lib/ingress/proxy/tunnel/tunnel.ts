@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { PortRef } from '../../../discovery/index.js'
 import { boolean, natural, object, oneOf, optional, string } from '../../../wire/decode.js'
-import type { Carries } from '../drain-rules.js'
+import type { Carries } from '../../destination.js'
 import { FrameReader, frame, headerOf } from './frames.js'
 import { TunnelStream } from './stream.js'
 
