@@ -1,8 +1,27 @@
 import { Allowance } from '../../base/allowance.js'
+import type { NodeId } from '../../base/ids.js'
+import type { Introductions } from './introductions.js'
 import { isAlive, type MemberRecord } from './member.js'
-import type { Pace } from './rumours.js'
-import type { Local } from './shared-state.js'
-import type { Timer } from './timers.js'
+import type { MemberTable } from './member-table.js'
+import type { SwimMessage } from './messages.js'
+import type { ResolvedSwimOptions } from './options.js'
+import type { Pace, Rumours } from './rumours.js'
+import type { Timer, Timers } from './timers.js'
+
+/** What rounds need of the core's shared state. */
+interface Gossiper {
+  readonly id: NodeId
+  readonly options: ResolvedSwimOptions
+  readonly table: MemberTable
+  readonly rumours: Rumours
+  readonly introductions: Introductions
+  readonly timers: Timers
+  readonly nowMs: number
+  after(delayMs: number, act: () => void): Timer
+  reaches(member: MemberRecord): boolean
+  someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[]
+  send(to: NodeId, message: SwimMessage): void
+}
 
 /** Updates wait this long so that they can be batched. */
 const gatherMs = 5
@@ -15,13 +34,13 @@ const calmFactor = 5
 
 /** Schedules rumours and picks recipients. A first wave reaches all members, and a few random rounds cover packet loss. */
 export class GossipRounds {
-  readonly #local: Local
+  readonly #local: Gossiper
   #next: Timer | undefined
   /** A rumour was added since the last round. */
   #hasNewRumour = false
   readonly #haste = new Allowance(hasteMax, hastePerSecond)
 
-  constructor(local: Local) {
+  constructor(local: Gossiper) {
     this.#local = local
   }
 

@@ -1,6 +1,17 @@
 import type { NodeId } from '../../base/ids.js'
 import { isAlive, type MemberRecord } from './member.js'
-import type { Local } from './shared-state.js'
+import type { MemberTable } from './member-table.js'
+import type { SwimMessage } from './messages.js'
+import type { Timers } from './timers.js'
+
+/** What introductions need of the core's shared state. */
+interface Introducer {
+  readonly table: MemberTable
+  readonly timers: Timers
+  readonly nowMs: number
+  someone(count: number, passes: (member: MemberRecord) => boolean): MemberRecord[]
+  sendAll(to: NodeId, message: SwimMessage, records: readonly MemberRecord[]): number
+}
 
 /** The largest group that one member notifies directly. Larger groups learn of newcomers through rumours. */
 const tellableMax = 128
@@ -14,7 +25,7 @@ const gatherMs = 5
  * batched packet a second wakes members a third as often as rumours do, and misses no member.
  */
 export class Introductions {
-  readonly #local: Local
+  readonly #local: Introducer
   /** Peers that dialled us and have not sent their record yet. */
   readonly #guests = new Set<NodeId>()
   #newcomers: MemberRecord[] = []
@@ -22,7 +33,7 @@ export class Introductions {
   #others: MemberRecord[] = []
   #toldMs = Number.NEGATIVE_INFINITY
 
-  constructor(local: Local) {
+  constructor(local: Introducer) {
     this.#local = local
   }
 

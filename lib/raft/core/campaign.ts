@@ -1,6 +1,6 @@
 import { isConfChange } from './conf-change.js'
 import { type Message, makeMessage } from './messages.js'
-import type { Raft } from './raft.js'
+import type { Server } from './server.js'
 
 /**
  * - `pre-election`: tests whether this peer would win, without changing term or vote (thesis §9.6).
@@ -17,7 +17,7 @@ export function isTransferVote(m: Message): boolean {
 }
 
 /** Campaigns, if this peer may. */
-export function hup(raft: Raft, kind: CampaignKind): void {
+export function hup(raft: Server, kind: CampaignKind): void {
   if (raft.state === 'StateLeader' || !raft.promotable || hasUnappliedConfChange(raft)) return
   // The leader's lease may rely on our vote promise. Only a transfer requested by that leader overrides the promise.
   if (kind !== 'transfer' && raft.isBound) return
@@ -25,13 +25,13 @@ export function hup(raft: Raft, kind: CampaignKind): void {
 }
 
 /** Configuration changes take effect when applied. A peer with an unapplied change has a stale voter set and must not lead. */
-export function hasUnappliedConfChange({ log }: Raft): boolean {
+export function hasUnappliedConfChange({ log }: Server): boolean {
   // While a long backlog is applied, the log may be compacted past `applied` before the core learns of the progress.
   return log.some(Math.max(log.applied + 1, log.firstIndex()), log.committed + 1, isConfChange)
 }
 
 /** Requests a vote or pre-vote from every voter. */
-export function campaign(raft: Raft, kind: CampaignKind): void {
+export function campaign(raft: Server, kind: CampaignKind): void {
   if (kind === 'pre-election') raft.becomePreCandidate()
   else raft.becomeCandidate()
   const [request, answer] =
@@ -54,7 +54,7 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
  * without waiting for an election timeout. Any later configuration would need this peer's acknowledgement, so it would be in this
  * log. Undefined while committed entries are unapplied, because they may add voters.
  */
-export function votesAlone({ id, tracker, log }: Pick<Raft, 'id' | 'tracker' | 'log'>): boolean | undefined {
+export function votesAlone({ id, tracker, log }: Pick<Server, 'id' | 'tracker' | 'log'>): boolean | undefined {
   if (log.applied < log.committed) return undefined
   const voters = tracker.voters.ids()
   if (voters.length !== 1 || voters[0] !== id) return false

@@ -2,12 +2,12 @@ import { campaign, hasUnappliedConfChange } from './campaign.js'
 import { proposalDropped } from './errors.js'
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js'
 import type { Message } from './messages.js'
-import type { Raft } from './raft.js'
 import { broadcastAppend } from './replication.js'
+import type { Server } from './server.js'
 import { NONE } from './state.js'
 
 /** Handles a message as candidate or pre-candidate. */
-export function stepCandidate(raft: Raft, m: Message): void {
+export function stepCandidate(raft: Server, m: Message): void {
   switch (m.type) {
     case 'MsgProp':
       throw proposalDropped('campaigning')
@@ -33,7 +33,7 @@ export function stepCandidate(raft: Raft, m: Message): void {
   }
 }
 
-function countVote(raft: Raft, m: Message): void {
+function countVote(raft: Server, m: Message): void {
   learnCommit(raft, m)
   if (hasUnappliedConfChange(raft)) {
     // The voter set is about to change and may no longer include this peer.
@@ -61,6 +61,6 @@ function countVote(raft: Raft, m: Message): void {
  * A rejected vote carries the voter's last committed entry. If our log has that entry, commit up to it. The newly committed
  * entries may include a configuration change.
  */
-function learnCommit({ log }: Raft, { reject, commit, logTerm }: Message): void {
+function learnCommit({ log }: Server, { reject, commit, logTerm }: Message): void {
   if (reject && commit > log.committed && log.matches(commit, logTerm)) log.commitTo(commit)
 }

@@ -2,12 +2,12 @@ import { hup } from './campaign.js'
 import { otherHistory, proposalDropped } from './errors.js'
 import type { RaftLog } from './log.js'
 import type { Message } from './messages.js'
-import type { Raft } from './raft.js'
 import { adoptConf } from './reconfigure.js'
+import type { Server } from './server.js'
 import { NONE, type Snapshot } from './state.js'
 
 /** Handles a message as follower. */
-export function stepFollower(raft: Raft, m: Message): void {
+export function stepFollower(raft: Server, m: Message): void {
   switch (m.type) {
     case 'MsgProp':
       if (raft.lead === NONE) throw proposalDropped('no-leader')
@@ -45,13 +45,13 @@ export function stepFollower(raft: Raft, m: Message): void {
   }
 }
 
-function hearLeader(raft: Raft, m: Message): void {
+function hearLeader(raft: Server, m: Message): void {
   raft.electionElapsed = 0
   raft.lead = m.from
 }
 
 /** Thesis §3.5: appends if the preceding entry matches. Otherwise rejects with a hint of where the logs may match. */
-export function handleAppend(raft: Raft, m: Message): void {
+export function handleAppend(raft: Server, m: Message): void {
   const { log } = raft
   refuseOtherHistory(log, m)
   if (m.index < log.committed) {
@@ -87,21 +87,21 @@ function refuseOtherEntry(log: RaftLog, index: number, term: number): void {
   if (ours !== undefined && ours !== term) throw otherHistory({ index, ours, theirs: term })
 }
 
-export function handleHeartbeat(raft: Raft, m: Message): void {
+export function handleHeartbeat(raft: Server, m: Message): void {
   raft.log.commitTo(m.commit)
   raft.ticksSincePromise = 0
   raft.send('MsgHeartbeatResp', m.from, { context: m.context, index: raft.options.votePromise })
 }
 
 /** Thesis §5.1. Whether or not the snapshot is restored, the response reports the last index known to match. */
-export function handleSnapshot(raft: Raft, m: Message): void {
+export function handleSnapshot(raft: Server, m: Message): void {
   if (m.snapshot !== null) refuseOtherEntry(raft.log, m.snapshot.index, m.snapshot.term)
   const restored = m.snapshot !== null && restore(raft, m.snapshot)
   raft.send('MsgAppResp', m.from, { index: restored ? raft.log.lastIndex() : raft.log.committed })
 }
 
 /** Restores a snapshot and its configuration. Returns false if the snapshot is unnecessary or excludes this peer. */
-function restore(raft: Raft, snapshot: Snapshot): boolean {
+function restore(raft: Server, snapshot: Snapshot): boolean {
   const { log } = raft
   if (snapshot.index <= log.committed) return false
   const { voters, votersOutgoing, learners } = snapshot.confState

@@ -5,15 +5,15 @@ import { type DropReason, proposalDropped } from './errors.js'
 import { isJoint } from './membership.js'
 import type { Message } from './messages.js'
 import type { Progress } from './progress.js'
-import type { Raft } from './raft.js'
 import { acknowledgeReads, beatOf, releasePostponedReads, requestRead } from './reads.js'
 import { maybeCommit } from './reconfigure.js'
 import { broadcastAppend, broadcastHeartbeat, sendAppend, sendEntries } from './replication.js'
+import type { Server } from './server.js'
 import { type Entry, NONE } from './state.js'
 import { continueTransfer, startTransfer } from './transfer.js'
 
 /** Handles a message as leader. */
-export function stepLeader(raft: Raft, m: Message): void {
+export function stepLeader(raft: Server, m: Message): void {
   switch (m.type) {
     case 'MsgBeat':
       broadcastHeartbeat(raft)
@@ -37,7 +37,7 @@ export function stepLeader(raft: Raft, m: Message): void {
 }
 
 /** Handles the messages that concern one member's progress. */
-function stepPeer(raft: Raft, peer: Progress, m: Message): void {
+function stepPeer(raft: Server, peer: Progress, m: Message): void {
   switch (m.type) {
     case 'MsgAppResp':
       peer.recentActive = true
@@ -71,12 +71,12 @@ function stepPeer(raft: Raft, peer: Progress, m: Message): void {
 }
 
 /** Steps down unless a quorum was active since the last check (thesis §6.2), then resets the activity flags. */
-function checkQuorum(raft: Raft): void {
+function checkQuorum(raft: Server): void {
   if (!raft.tracker.quorumActive()) raft.becomeFollower(raft.term, NONE)
   for (const peer of raft.tracker.members) if (peer.id !== raft.id) peer.recentActive = false
 }
 
-function handleRejectedAppend(raft: Raft, peer: Progress, m: Message): void {
+function handleRejectedAppend(raft: Server, peer: Progress, m: Message): void {
   // None of our entries with a term above the hinted term can match. Skipping them takes one probe per term, not per entry.
   const hint = m.logTerm > 0 ? raft.log.findConflictByTerm(m.rejectHint, m.logTerm).index : m.rejectHint
   if (!peer.maybeDecreaseTo(m.index, hint)) return
@@ -84,7 +84,7 @@ function handleRejectedAppend(raft: Raft, peer: Progress, m: Message): void {
   sendAppend(raft, peer)
 }
 
-function handleAcceptedAppend(raft: Raft, peer: Progress, m: Message): void {
+function handleAcceptedAppend(raft: Server, peer: Progress, m: Message): void {
   const { log } = raft
   // A probed peer that confirms its known match index may return to replication, even though the index did not advance.
   const confirmed = peer.state === 'StateProbe' && peer.match === m.index
@@ -112,7 +112,7 @@ function handleAcceptedAppend(raft: Raft, peer: Progress, m: Message): void {
 }
 
 /** Appends proposals to the log and replicates them immediately. Returns the reason if they are dropped. */
-function propose(raft: Raft, proposals: readonly Entry[]): DropReason | undefined {
+function propose(raft: Server, proposals: readonly Entry[]): DropReason | undefined {
   assert(proposals.length > 0, 'a proposal proposes something')
   if (raft.tracker.get(raft.id) === undefined) return 'not-a-member'
   if (raft.leadTransferee !== NONE) return 'transferring'
@@ -139,13 +139,13 @@ function propose(raft: Raft, proposals: readonly Entry[]): DropReason | undefine
 const NO_CHANGE: Entry = { type: 'EntryNormal', term: 0, index: 0, data: new Uint8Array(0) }
 
 /** One change at a time, and a joint configuration is left before anything else changes (thesis §4.1, §4.3). */
-function isConfChangeTimely(raft: Raft, kind: 'leave' | 'change'): boolean {
+function isConfChangeTimely(raft: Server, kind: 'leave' | 'change'): boolean {
   const isPending = raft.pendingConfIndex > raft.log.applied
   return !isPending && (kind === 'leave') === isJoint(raft.tracker.conf)
 }
 
 /** Appends to the leader's own log; its acknowledgement to itself waits, like a follower's, until the entries are durable. */
-export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): DropReason | undefined {
+export function appendAsLeader(raft: Server, proposals: readonly Entry[]): DropReason | undefined {
   const sizeBytes = payloadSizeBytes(proposals)
   // The first proposal always fits. So do empty entries, which a leader needs to start a term or leave a joint configuration.
   const isOverfull = raft.uncommittedBytes + sizeBytes > raft.options.maxUncommittedEntriesSize
@@ -162,7 +162,7 @@ export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): DropRea
  * Proposes leaving an auto-leave joint configuration once it has been applied here. During a leadership transfer the proposal is
  * dropped. This leader or the next one retries when it applies another entry.
  */
-export function leaveJointIfDue(raft: Raft): void {
+export function leaveJointIfDue(raft: Server): void {
   const isDue = raft.state === 'StateLeader' && raft.tracker.conf.autoLeave && raft.log.applied >= raft.pendingConfIndex
   if (isDue) propose(raft, [{ type: 'EntryConfChangeV2', term: 0, index: 0, data: new Uint8Array(0) }])
 }

@@ -12,6 +12,7 @@ import { Tracker } from './membership.js'
 import { type Message, type MessageFields, type MessageType, makeMessage } from './messages.js'
 import type { ResolvedRaftOptions } from './options.js'
 import { ReadQueue } from './read-queue.js'
+import type { Server } from './server.js'
 import { type HardState, NONE, type RaftId, type RaftState, type ReadState, type SoftState } from './state.js'
 import { abortTransfer } from './transfer.js'
 
@@ -19,7 +20,7 @@ import { abortTransfer } from './transfer.js'
  * The state of one peer and the rules that hold in every role: terms, votes, timeouts (thesis §3.3–§3.6).
  * What only one role does lives in follower.ts, candidate.ts and leader.ts.
  */
-export class Raft {
+export class Raft implements Server {
   readonly id: RaftId
   readonly options: ResolvedRaftOptions
   readonly log: RaftLog

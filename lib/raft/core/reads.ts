@@ -1,10 +1,10 @@
 import { type Message, makeMessage } from './messages.js'
-import type { Raft } from './raft.js'
 import { broadcastHeartbeat } from './replication.js'
+import type { Server } from './server.js'
 import { NONE, type RaftId } from './state.js'
 
 /** Handles a local or forwarded read request on the leader. */
-export function requestRead(raft: Raft, request: Message): void {
+export function requestRead(raft: Server, request: Message): void {
   if (!raft.committedInCurrentTerm()) {
     raft.reads.postpone(request)
     return
@@ -14,37 +14,37 @@ export function requestRead(raft: Raft, request: Message): void {
 }
 
 /** Resumes the reads that waited for the first commit of the term. They share one heartbeat round. */
-export function releasePostponedReads(raft: Raft): void {
+export function releasePostponedReads(raft: Server): void {
   const requests = raft.reads.takePostponed()
   for (const request of requests) enqueue(raft, request)
   if (requests.length > 0) askForConfirmation(raft)
 }
 
-function enqueue(raft: Raft, request: Message): void {
+function enqueue(raft: Server, request: Message): void {
   const { committed } = raft.log
   if (raft.options.readOnlyOption === 'lease') answer(raft, request, committed)
   else raft.reads.add(committed, request)
 }
 
-function askForConfirmation(raft: Raft): void {
+function askForConfirmation(raft: Server): void {
   raft.reads.ack(raft.id, raft.reads.lastPosition)
   answerConfirmed(raft)
   if (raft.reads.lastPosition > 0) broadcastHeartbeat(raft)
 }
 
 /** A follower's heartbeat answer proves that it still followed us at the position it echoes. */
-export function acknowledgeReads(raft: Raft, from: RaftId, context: Uint8Array | null): void {
+export function acknowledgeReads(raft: Server, from: RaftId, context: Uint8Array | null): void {
   const position = readPosition(context)
   if (position === 0) return
   raft.reads.ack(from, position)
   answerConfirmed(raft)
 }
 
-function answerConfirmed(raft: Raft): void {
+function answerConfirmed(raft: Server): void {
   for (const { index, request } of raft.reads.takeConfirmed(raft.tracker.voters)) answer(raft, request, index)
 }
 
-function answer(raft: Raft, request: Message, index: number): void {
+function answer(raft: Server, request: Message, index: number): void {
   if (request.from === NONE || request.from === raft.id) {
     raft.readStates.push({ index, requestCtx: request.entries[0]!.data })
     return

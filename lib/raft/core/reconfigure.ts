@@ -1,16 +1,16 @@
 import { changeConf } from './membership.js'
-import type { Raft } from './raft.js'
 import { broadcastAppend, sendEntries } from './replication.js'
+import type { Server } from './server.js'
 import type { ConfChange, ConfState } from './state.js'
 import { abortTransfer } from './transfer.js'
 
 /** Puts an applied change into force. @throws {RaftError} ERR_CONF_CHANGE if it is illegal; nothing has changed then */
-export function applyConfChange(raft: Raft, change: ConfChange): ConfState {
+export function applyConfChange(raft: Server, change: ConfChange): ConfState {
   return adoptConf(raft, changeConf(raft.tracker.conf, change))
 }
 
 /** Activates a configuration. A leader also re-evaluates its role, its commit index and any pending transfer. */
-export function adoptConf(raft: Raft, next: ConfState): ConfState {
+export function adoptConf(raft: Server, next: ConfState): ConfState {
   const { tracker, log } = raft
   tracker.adopt(next, log.lastIndex())
   const { conf } = tracker
@@ -33,6 +33,6 @@ export function adoptConf(raft: Raft, next: ConfState): ConfState {
 }
 
 /** Leader: commits what a quorum of the present configuration has on disk. */
-export function maybeCommit(raft: Raft): boolean {
+export function maybeCommit(raft: Server): boolean {
   return raft.log.maybeCommit(raft.tracker.committedIndex(), raft.term)
 }

@@ -1,24 +1,24 @@
 import { payloadSizeBytes } from './entries.js'
 import { isRaftError } from './errors.js'
 import type { Progress } from './progress.js'
-import type { Raft } from './raft.js'
+import type { Server } from './server.js'
 import type { Snapshot } from './state.js'
 
 /** Sends a peer the entries it lacks, or an empty append with the commit index; nothing while it is paused. */
-export function sendAppend(raft: Raft, peer: Progress): void {
+export function sendAppend(raft: Server, peer: Progress): void {
   appendTo(raft, peer, 'even-empty')
 }
 
 /** Sends a peer one more message of entries it lacks; false if there was none to send. */
-export function sendEntries(raft: Raft, peer: Progress): boolean {
+export function sendEntries(raft: Server, peer: Progress): boolean {
   return appendTo(raft, peer, 'only-entries')
 }
 
-export function broadcastAppend(raft: Raft): void {
+export function broadcastAppend(raft: Server): void {
   for (const peer of raft.tracker.members) if (peer.id !== raft.id) sendAppend(raft, peer)
 }
 
-function appendTo(raft: Raft, peer: Progress, mode: 'even-empty' | 'only-entries'): boolean {
+function appendTo(raft: Server, peer: Progress, mode: 'even-empty' | 'only-entries'): boolean {
   if (peer.paused) return false
   const { log } = raft
   const index = peer.next - 1
@@ -34,7 +34,7 @@ function appendTo(raft: Raft, peer: Progress, mode: 'even-empty' | 'only-entries
   return true
 }
 
-function sendSnapshot(raft: Raft, peer: Progress): boolean {
+function sendSnapshot(raft: Server, peer: Progress): boolean {
   // Snapshots are large, so do not send one to a peer that may be down.
   if (!peer.recentActive) return false
   const snapshot = availableSnapshot(raft)
@@ -44,7 +44,7 @@ function sendSnapshot(raft: Raft, peer: Progress): boolean {
   return true
 }
 
-function availableSnapshot(raft: Raft): Snapshot | undefined {
+function availableSnapshot(raft: Server): Snapshot | undefined {
   try {
     return raft.log.snapshot()
   } catch (error) {
@@ -58,7 +58,7 @@ function availableSnapshot(raft: Raft): Snapshot | undefined {
  * Sends a heartbeat to every other member, numbered if the options require it. Each heartbeat carries the position of the last
  * waiting read, so the next round makes up for a lost one.
  */
-export function broadcastHeartbeat(raft: Raft): void {
+export function broadcastHeartbeat(raft: Server): void {
   const { votePromise, numberedHeartbeats } = raft.options
   const context = raft.reads.heartbeatContext(votePromise > 0 || numberedHeartbeats ? raft.lease.nextBeat() : 0)
   for (const peer of raft.tracker.members) {

@@ -1,13 +1,13 @@
 import type { Progress } from './progress.js'
-import type { Raft } from './raft.js'
 import { sendAppend } from './replication.js'
+import type { Server } from './server.js'
 import { NONE } from './state.js'
 
 /**
  * Starts a leadership transfer: brings the peer's log up to date, then sends MsgTimeoutNow (thesis §3.10). Proposals are refused
  * meanwhile. After an election timeout the leader aborts the transfer and keeps leading.
  */
-export function startTransfer(raft: Raft, peer: Progress): void {
+export function startTransfer(raft: Server, peer: Progress): void {
   if (peer.isLearner || peer.id === raft.leadTransferee) return
   abortTransfer(raft)
   if (peer.id === raft.id) return
@@ -18,15 +18,15 @@ export function startTransfer(raft: Raft, peer: Progress): void {
 }
 
 /** Call after an acknowledgement. Sends MsgTimeoutNow if the peer is the transferee and has the whole log. */
-export function continueTransfer(raft: Raft, peer: Progress): void {
+export function continueTransfer(raft: Server, peer: Progress): void {
   if (peer.id === raft.leadTransferee && peer.match === raft.log.lastIndex()) sendTimeoutNow(raft, peer)
 }
 
-export function abortTransfer(raft: Raft): void {
+export function abortTransfer(raft: Server): void {
   raft.leadTransferee = NONE
 }
 
-function sendTimeoutNow(raft: Raft, peer: Progress): void {
+function sendTimeoutNow(raft: Server, peer: Progress): void {
   raft.lease.giveAway()
   raft.send('MsgTimeoutNow', peer.id)
 }

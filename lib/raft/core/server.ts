@@ -1,0 +1,50 @@
+import type { Lease } from './lease.js'
+import type { RaftLog } from './log.js'
+import type { Tracker } from './membership.js'
+import type { Message, MessageFields, MessageType } from './messages.js'
+import type { ResolvedRaftOptions } from './options.js'
+import type { ReadQueue } from './read-queue.js'
+import type { RaftId, RaftState, ReadState } from './state.js'
+
+/**
+ * One Raft server as the rules of its roles see it (thesis Figure 3.1). `Raft` in raft.ts implements it, and passes itself to
+ * follower.ts, candidate.ts and leader.ts. A role changes this state and sends messages, but cannot step or tick the server.
+ */
+export interface Server {
+  readonly id: RaftId
+  readonly options: ResolvedRaftOptions
+  readonly log: RaftLog
+  tracker: Tracker
+
+  readonly term: number
+  readonly state: RaftState
+  lead: RaftId
+  readonly readStates: ReadState[]
+  electionElapsed: number
+  ticksSincePromise: number
+  restoredIndex: number
+
+  // --- of a leader
+  leadTransferee: RaftId
+  pendingConfIndex: number
+  uncommittedBytes: number
+  readonly reads: ReadQueue
+  readonly lease: Lease
+
+  // --- questions
+  readonly isBound: boolean
+  readonly promotable: boolean
+  committedInCurrentTerm(): boolean
+  newTracker(): Tracker
+
+  // --- messages out
+  send(type: MessageType, to: RaftId, fields?: MessageFields): void
+  forward(m: Message, to: RaftId): void
+  queue(m: Message): void
+
+  // --- roles
+  becomeFollower(term: number, lead: RaftId): void
+  becomePreCandidate(): void
+  becomeCandidate(): void
+  becomeLeader(): void
+}
