@@ -251,6 +251,16 @@ t.test('the code that loads a stack from text has no way to the disk or the envi
   )
 })
 
+t.test("in ingress, the proxy's process shares no code with the peer and the app, except the files between them", async (t) => {
+  const sideOf = (file: string): string | undefined => /^ingress[\\/](peer|proxy|app)[\\/]/.exec(file)?.[1]
+  const crossing = imports.filter(({ typeOnly, from, to }) => {
+    const [a, b] = [sideOf(from), sideOf(to)]
+    // The peer calls its proxy through a channel, whose types are the proxy's. It also makes the app's clients.
+    return a !== undefined && b !== undefined && a !== b && !(a === 'peer' && (typeOnly || b === 'app'))
+  })
+  t.strictSame(crossing, [])
+})
+
 t.test('the check detects an upward import and a cycle', async (t) => {
   const at = { typeOnly: true, line: 1 }
   t.notOk(allowed({ ...at, from: 'base/ids.ts', to: 'model/task.ts' }))

@@ -1,5 +1,11 @@
 /**
- * ingress: carries connections from any node to the tasks of a service. `proxy/` and `tunnel/` run in a process of their own.
+ * ingress: carries connections from any node to the tasks of a service.
+ *
+ * - `peer/` runs in the peer. It holds the routes, reserves ports for tasks, and starts and watches the proxy.
+ * - `proxy/` runs in the proxy's process. It listens, chooses a task, and passes the bytes, also through tunnels.
+ * - `app/` runs for the app that embeds the peer: the clients of `peer.endpoints`, which connect to tasks or to the proxy.
+ *
+ * The files beside this one lie between these sides. `start-proxy` starts the program `skein-proxy`, which must lie next to it.
  *
  * May import: base, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
  * @module
