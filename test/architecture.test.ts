@@ -47,7 +47,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   orchestrator: ['base', 'model', 'store', 'scheduler'],
   dispatcher: ['base', 'model', 'store', 'contract', 'overlay/transport'],
   agent: ['base', 'model', 'wire', 'storage', 'contract', 'drivers', 'overlay/transport'],
-  discovery: ['base', 'model'],
+  discovery: ['base', 'model', 'contract'],
   ingress: ['base', 'model', 'wire', 'discovery', 'contract', 'drivers', 'agent', 'overlay/transport'],
   manager: [
     'base',

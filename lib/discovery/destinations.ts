@@ -1,4 +1,5 @@
 import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
+import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 
 /** A node's copy of the routes. It stays as it is while no manager can be reached. */
@@ -61,7 +62,12 @@ export class RouteTable {
 
   /** The tasks of a service that may get new connections. */
   ready(service: string): readonly TaskRoute[] {
-    const ready = this.#ready.get(service) ?? preferHealthy(this.tasksOf(service).filter(({ state }) => state === 'ready'))
+    const ready =
+      this.#ready.get(service) ??
+      preferHealthy(
+        this.tasksOf(service).filter(({ state }) => state === 'ready'),
+        ({ isFailing }) => isFailing,
+      )
     if (ready.length > 0) this.#ready.set(service, ready)
     return ready
   }
@@ -81,10 +87,4 @@ export class RouteTable {
     siblings?.delete(id)
     if (siblings?.size === 0) this.#tasksByService.delete(task.service)
   }
-}
-
-/** If every task fails its probes, the check may be at fault, so all stay in use. */
-function preferHealthy(tasks: readonly TaskRoute[]): readonly TaskRoute[] {
-  const healthy = tasks.filter(({ isFailing }) => !isFailing)
-  return healthy.length > 0 ? healthy : tasks
 }

@@ -1,11 +1,12 @@
 /**
  * discovery: finds the tasks of a service and chooses among them. Pure.
  *
- * May import: base, model. Must never know: sockets, timers, where the routes come from.
+ * May import: base, model, contract. Must never know: sockets, timers, how routes and rows arrive.
  * @module
  */
 export { Balancer, type Choice } from './balancer.js'
 export { RouteTable } from './destinations.js'
+export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow } from './endpoints.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'
 export { stackOf, variablesFor } from './service-variables.js'

@@ -6,6 +6,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../contract/peers/endpoint-rows.js'
+import type { HeldRow } from '../../discovery/index.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'
@@ -24,15 +25,6 @@ export interface NetworkGossipOptions {
   readonly clock: Clock
   /** The last known managers. */
   managers(): readonly string[]
-}
-
-/** A row as the public view needs it. */
-export interface HeldRow {
-  readonly network: NetworkRef
-  readonly owner: string
-  /** Task id. */
-  readonly task: string
-  readonly value: EndpointRow
 }
 
 /** Identifies the rows of one task on one node, across networks. */
