@@ -3,6 +3,9 @@
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { isError, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
+import { abilitiesOf, type Declarations, driverOf } from '../model/driver-abilities.js'
+import { declarationsIn } from '../model/driver-status.js'
+import type { Node } from '../model/node.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import { askModel } from './check-spec.js'
 import { type Content, Contents, type ReadFile, whyUnreadable } from './contents.js'
@@ -21,6 +24,9 @@ import { type ParsedStack, readStack } from './stack.js'
 import type { StackText } from './stack-source.js'
 import { Variables } from './variables.js'
 
+/** Lists a cluster's nodes, as `async () => (await cluster.nodes.list()).items` does. */
+export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
+
 /** All that a stack can read. */
 export interface Supply {
   readonly stack: string | undefined
@@ -30,6 +36,7 @@ export interface Supply {
   readonly read: ReadFile
   /** Set for a stack that is given as text. */
   readonly enclosure?: Enclosure
+  readonly nodes?: ListNodes | undefined
 }
 
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
@@ -132,15 +139,18 @@ function accepted({
 async function readWhole(
   texts: readonly StackText[],
   dir: string,
-  { stack, env, read, enclosure }: Supply,
+  { stack, env, read, enclosure, nodes }: Supply,
 ): Promise<ParsedStack> {
   const known = new Map<string, Content>()
   let shell = env
+  let drivers: Declarations | undefined
   for (;;) {
     const contents = new Contents(known)
     const variables = new Variables(shell, { path: join(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
-    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents })
-    if (contents.wanted.size === 0) {
+    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers })
+    const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
+    if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsIn(await nodes())
+    else if (contents.wanted.size === 0) {
       if (!variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
       // Compose provides this variable. Its value may come from the file, so it takes another pass.
       shell = { ...env, COMPOSE_PROJECT_NAME: parsed.name }

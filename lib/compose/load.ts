@@ -2,7 +2,7 @@
 import { refuseUnknown } from '../model/options.js'
 import type { ReadFile } from './contents.js'
 import type { Environment } from './interpolate.js'
-import { loadFrom, outlineFrom, type Supply, standardInput } from './load-from.js'
+import { type ListNodes, loadFrom, outlineFrom, type Supply, standardInput } from './load-from.js'
 import type { Stack, StackOutline } from './loaded-stack.js'
 import { readAtMost, readStreamAtMost } from './read-at-most.js'
 
@@ -15,6 +15,8 @@ export interface LoadStackOptions {
   readonly cwd?: string
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile
+  /** Called only if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
+  readonly nodes?: ListNodes | undefined
 }
 
 /**
@@ -30,7 +32,7 @@ export interface LoadStackOptions {
  * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
-  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read'])
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes'])
   return await loadFrom([file].flat(), supplyOf(options))
 }
 
@@ -42,8 +44,8 @@ export async function outlineStack(
   return await outlineFrom([file].flat(), supplyOf(options))
 }
 
-function supplyOf({ stack, env = {}, read = readFileOrStdin, cwd = process.cwd() }: LoadStackOptions): Supply {
-  return { stack, env, read, cwd }
+function supplyOf({ stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes }: LoadStackOptions): Supply {
+  return { stack, env, read, cwd, nodes }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>

@@ -44,6 +44,10 @@ t.test('a declaration decides where a task runs, and whether its tag is pinned',
   await manager.services.create({ name: 'old', task: { driver: 'silent', image }, update }, wait)
   t.equal(silent.given[0]?.spec.image, image, 'a driver that declares nothing gets the image as it was given')
 
+  const text = `services: {app: {image: '${image}', x-skein-driver: pods, deploy: {update_config: {monitor: 1ms}}}}`
+  await manager.stacks.deploy({ name: 'shop', text })
+  t.match(poor.given.at(-1), { serviceName: 'shop_app', spec: { image: `${image}@${digest}` } }, 'also from a stack file')
+
   await manager.services.create({ name: 'none', task: { driver: 'plain', image } })
   await explained(manager, 'none', /on 1 node \(poor\) the plain driver runs no image/)
   await manager.services.create({ name: 'db', task: { driver: 'pods', mounts }, update })

@@ -30,7 +30,8 @@ export function addFileOptions(command: Command, file: 'required' | 'found'): Co
 /** Reads a stack and prints its notes. @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
 export async function readStackFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Stack> {
   const { loadStack } = await import('../../compose/load.js')
-  const stack = await loadStack(filesOf(session, flags), await loadOptions(session, name, flags))
+  const nodes = async () => (await (await session.cluster()).nodes.list(session.call)).items
+  const stack = await loadStack(filesOf(session, flags), { ...(await loadOptions(session, name, flags)), nodes })
   sayNotes(session, stack)
   return stack
 }

@@ -29,7 +29,7 @@ export async function deployStack(
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  const given = await loadSource(flow.name, source)
+  const given = await loadSource(flow, source)
   let prepared = await prepareDeploy(flow, given, { prune, build })
   refuseChangedStack(prepared, ifVersion)
   if (confirm !== undefined && (await confirm(diffOf(prepared))) !== true)

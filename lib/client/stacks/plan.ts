@@ -9,7 +9,7 @@ export async function planStack(world: WorkflowWorld, source: StackSource, o: Pl
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
   const { prune = false, build = true } = o ?? {}
   refuseNonFlags(flow.name, { prune, build })
-  const prepared = await prepareDeploy(flow, await loadSource(flow.name, source), { prune, build })
+  const prepared = await prepareDeploy(flow, await loadSource(flow, source), { prune, build })
   const { stack, services } = prepared
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.

@@ -4,11 +4,14 @@ import { loadStack, loadStackText, type Stack } from '../../compose/index.js'
 import { checkVariables, withProfiles } from '../../compose/load-options.js'
 import { invalidOption, refuseUnknown } from '../../contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../contract/stacks.js'
+import type { Workflow } from '../workflow.js'
 
 const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_STACK */
-export async function loadSource(call: string, source: StackSource): Promise<Stack> {
+export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call'>, source: StackSource): Promise<Stack> {
+  const call = flow.name
+  const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
   const { name, file, text, loaded, env, profiles } = given
   // A text that is missing by mistake must never fall back to the files of this machine.
@@ -22,11 +25,11 @@ export async function loadSource(call: string, source: StackSource): Promise<Sta
   refuseUnknown(call, source, ['name', 'env', 'profiles', ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir'])])
   const variables = withProfiles(call, checkVariables(call, env), profiles)
   if (text !== undefined)
-    return await loadStackText(text, { stack: name as string, env: variables, files: given.files, dir: given.dir })
+    return await loadStackText(text, { stack: name as string, env: variables, files: given.files, dir: given.dir, nodes })
   const { cwd = '.' } = given
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
     throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
-  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd) })
+  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes })
 }
