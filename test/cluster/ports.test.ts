@@ -50,12 +50,13 @@ t.teardown(async () => {
   for (const peer of [...workers, a]) await peer.stop({ timeoutMs: 0 })
 })
 
-t.test('a port with neither number gives the task a PORT, and starts no proxy', async (t) => {
+t.test('a port with neither number gives the task a PORT, and starts no proxy on other nodes', async (t) => {
   await deploy(a, { name: 'inner', ports: [{}] })
   const endpoint = await eventually('it has an endpoint', () => a.endpoints.list({ service: 'inner' })[0])
   t.equal(await answers('127.0.0.1', endpoint.ports[0] as number), endpoint.task)
   t.equal(endpoint.published, undefined)
-  for (const peer of [a, b, c]) t.equal(peer.metrics().skein_ingress_pid, undefined)
+  // The task's own node runs a proxy, which serves the task's SKEIN_SVC_ variable.
+  for (const peer of [a, b, c]) if (peer.id !== endpoint.node) t.equal(peer.metrics().skein_ingress_pid, undefined)
 })
 
 t.test('every node passes TCP and UDP to two replicas on one node', async (t) => {
