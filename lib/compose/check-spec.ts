@@ -5,6 +5,7 @@ import type { Field } from './fields.js'
 import type { Note, Place } from './note.js'
 import { type Findings, pathTo, refuse } from './notes.js'
 import { fieldAt } from './readers.js'
+import { plainTaskPaths } from './task-keys.js'
 
 const nameCharsMax = 63
 
@@ -36,9 +37,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.secrets', 'secrets'],
   ['task.configs', 'configs'],
   ['task.networks', 'networks'],
-  ['task.selfFenceAfterMs', 'x-skein-self-fence-after'],
-  ['task.stopGraceMs', 'stop_grace_period'],
-  ['task.stopSignal', 'stop_signal'],
+  ...plainTaskPaths,
   ['task.workingDir', 'working_dir'],
   ['mode.replicas', 'deploy.replicas'],
   ['mode.job.completions', 'deploy.replicas'],

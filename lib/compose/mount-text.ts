@@ -1,7 +1,7 @@
 /** Docker's short forms of mounts, shared by stack files and flags. */
 import { resolve } from 'node:path'
-import { tmpfsOptionForm } from '../model/check-mounts.js'
 import type { Mount, TmpfsMount } from '../model/mount.js'
+import { tmpfsOptionForm } from '../model/mount.js'
 import { parseMemoryBytes } from './memory.js'
 
 export const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'] as const

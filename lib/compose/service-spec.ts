@@ -1,8 +1,8 @@
 /** Turns the keys of a service into a spec. */
 import { defaultNetwork } from '../model/network.js'
 import type { Port } from '../model/port.js'
-import { restartDelayMs } from '../model/resolve-service.js'
 import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../model/service.js'
+import { specFields } from '../model/spec-fields.js'
 import { hasTemplate, templateNames, unknownTemplates } from '../model/task-templates.js'
 import { readCommand } from './command.js'
 import { containerSettings } from './container.js'
@@ -15,6 +15,7 @@ import { defined, fieldAt, unlessEmpty } from './readers.js'
 import type { Relations } from './relations.js'
 import type { FileService } from './service.js'
 import { entryOf } from './source.js'
+import { plainTaskFields } from './task-keys.js'
 import { traefikRoutes } from './traefik.js'
 import { lastPerTarget } from './volumes.js'
 
@@ -34,9 +35,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       secrets: given.secrets,
       configs: given.configs,
       health: given.healthcheck,
-      stopSignal: given.stop_signal,
-      stopGraceMs: given.stop_grace_period,
-      selfFenceAfterMs: given['x-skein-self-fence-after'],
+      ...plainTaskFields(given),
       resources: resourcesOf(service, findings),
     }),
   }
@@ -147,7 +146,8 @@ function resourcesOf({ given, driver, field }: FileService, findings: Findings):
 function restartOf({ given, driver, field }: FileService, findings: Findings): RestartPolicy | undefined {
   const policy = given.deploy?.restart_policy ?? given.restart
   const { attemptsMax = 0, windowMs = 0, ...unlimited } = policy ?? {}
-  if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * (policy?.delayMs ?? restartDelayMs)) return policy
+  const delayMs = policy?.delayMs ?? specFields.restart.fields.delayMs.default
+  if (!driver.runsContainer || windowMs === 0 || windowMs > attemptsMax * delayMs) return policy
   // The cluster refuses such a policy. Swarm accepts it, and never reaches the limit.
   const why = `${attemptsMax} restarts and their delays never fit into \`window\`, so restarts are not limited`
   report(fieldAt(field, 'deploy', 'restart_policy', 'max_attempts'), why, findings)

@@ -26,6 +26,7 @@ import { readDependencies } from './relations.js'
 import { routesReader } from './routes.js'
 import { entryOf, isNothing } from './source.js'
 import type { Source } from './source-tree.js'
+import { plainTaskReaders } from './task-keys.js'
 
 export interface ServiceContext {
   /** The stack's name: services become `STACK_name` and carry it as a label. */
@@ -129,21 +130,13 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
       return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, findings)
     },
     depends_on: readDependencies,
-    stop_signal: readSignal,
-    stop_grace_period: readDuration,
+    ...plainTaskReaders,
     deploy: deployReader(driver),
     'x-skein-driver': readText,
     'x-skein-routes': routesReader(secrets),
     'x-skein-drain': readDuration,
-    'x-skein-self-fence-after': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
   } satisfies Record<string, Reader<unknown>>
-}
-
-/** `TERM` is SIGTERM, as for Docker. */
-function readSignal(field: Field, findings: Findings): string | undefined {
-  const name = readText(field, findings)
-  return name !== undefined && /^[A-Z][A-Z0-9]*$/.test(name) && !name.startsWith('SIG') ? `SIG${name}` : name
 }
 
 /** A command, or a map with `command`, `environment` and `timeout`. */

@@ -1,6 +1,6 @@
 /** Reads Traefik's labels of a service: their values, lists and rules. */
 import type { Route } from '../model/http-route.js'
-import { hostForm, pathForm } from '../model/resolve-routes.js'
+import { hostForm, pathForm } from '../model/http-route.js'
 import type { Place } from './note.js'
 import { defined, fieldAt } from './readers.js'
 import type { FileService } from './service.js'

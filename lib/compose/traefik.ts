@@ -1,6 +1,5 @@
 /** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
-import { hostPatterns, isBelow, type Route, routeKey } from '../model/http-route.js'
-import { pathForm } from '../model/resolve-routes.js'
+import { hostPatterns, isBelow, pathForm, type Route, routeKey } from '../model/http-route.js'
 import { OverBudget } from './budget.js'
 import type { Place } from './note.js'
 import { type Findings, report, warn, withhold } from './notes.js'

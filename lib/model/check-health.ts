@@ -4,23 +4,9 @@ import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import type { HealthCheck } from './health.js'
 import type { Port } from './port.js'
 import type { ServiceSpec } from './service.js'
-import { flag, invalid, listOf, object, optional, text, textOr, wholeNumber } from './validate.js'
+import { invalid } from './validate.js'
 
-const dayMs = 86_400_000
 const probeKinds = ['command', 'http', 'tcp', 'disabled'] as const
-const portSchema = optional(textOr(text(/^.{1,63}$/, 'a name in ports'), wholeNumber(1, 65_535, 'a port; or a name in ports')))
-
-export const healthSchema = object({
-  command: optional(listOf(text(/^[^\0]*$/, 'text without NUL'), 1024, 'command words')),
-  http: optional(object({ path: text(/^\/[!-~]{0,2047}$/, 'a URL-encoded path like "/health"'), port: portSchema })),
-  tcp: optional(object({ port: portSchema })),
-  disabled: optional(flag()),
-  intervalMs: optional(wholeNumber(1, dayMs, 'milliseconds')),
-  timeoutMs: optional(wholeNumber(1, dayMs, 'milliseconds')),
-  retries: optional(wholeNumber(1, 1_000_000, 'failed probes in a row')),
-  startPeriodMs: optional(wholeNumber(0, dayMs, 'milliseconds')),
-  startIntervalMs: optional(wholeNumber(1, dayMs, 'milliseconds')),
-})
 
 /**
  * Refuses a check that no node could carry out. Defaults stay open, because the image's own check may supply them.

@@ -1,62 +1,14 @@
 /** Validates the mounts of a task. */
 import { posix } from 'node:path'
 import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
-import type { Mount } from './mount.js'
+import { type Mount, volumeNameForm, volumeWords } from './mount.js'
 import type { TaskTemplate } from './service.js'
+import { schemaOf } from './spec-field.js'
+import { mountFields } from './spec-fields.js'
 import { replaceTemplates, unknownTemplates } from './task-templates.js'
-import {
-  anything,
-  check,
-  flag,
-  invalid,
-  listOf,
-  object,
-  oneOf,
-  openObject,
-  optional,
-  text,
-  textMap,
-  wholeNumber,
-} from './validate.js'
+import { check, invalid } from './validate.js'
 
-const mountsMax = 128
-/** Docker's rule for the names of volumes. */
-export const volumeNameForm = /^[A-Za-z0-9][-\w.]{1,254}$/
-export const tmpfsOptionForm =
-  /^(?:exec|suid|dev|(?:no)?(?:dir|rel|strict)?atime|a?sync|dirsync|(?:uid|gid|nr_inodes|nr_blocks|size)=\d{1,20}[kmg%]?)$/
-const volumeWords = 'a volume name of 2 to 255 letters, digits, - _ and .; for a path on the node use type "bind"'
-
-const path = text(/^\/[^\0]{0,4095}$/, 'an absolute path')
-const pairs = textMap(/^[^\0]{1,256}$/, 'a name of 1 to 256 characters', /^[^\0]{0,4096}$/, 'text of at most 4096 characters')
-const common = { type: anything(), target: path, readOnly: optional(flag()) }
-
-const schemas = {
-  volume: object({
-    ...common,
-    source: optional(text(/^[^\0]{1,512}$/, volumeWords)),
-    noCopy: optional(flag()),
-    labels: optional(pairs),
-    driver: optional(text(/^\w[-\w./:]{0,254}$/, 'the name of a volume driver')),
-    driverOptions: optional(pairs),
-    shared: optional(flag()),
-  }),
-  bind: object({
-    ...common,
-    source: path,
-    createSource: optional(flag()),
-    shared: optional(flag()),
-    propagation: optional(oneOf(['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'])),
-  }),
-  tmpfs: object({
-    ...common,
-    sizeBytes: optional(wholeNumber(1, Number.MAX_SAFE_INTEGER, 'bytes')),
-    mode: optional(wholeNumber(0, 0o7777, 'permission bits, such as 0o1777')),
-    options: optional(listOf(text(tmpfsOptionForm, 'an option of a tmpfs, such as exec or uid=1000'), 32, 'options')),
-  }),
-}
-
-/** Checks only each mount's type. `checkMounts` checks the rest. */
-export const mountsSchema = listOf(openObject({ type: oneOf(['volume', 'bind', 'tmpfs']) }), mountsMax, 'mounts')
+const schemas = { volume: schemaOf(mountFields.volume), bind: schemaOf(mountFields.bind), tmpfs: schemaOf(mountFields.tmpfs) }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkMounts(task: TaskTemplate): void {

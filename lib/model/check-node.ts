@@ -1,6 +1,6 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
 import type { DriverStatus, NodeDescription } from './node.js'
-import { labelsSchema, nameSchema } from './resolve-service.js'
+import { labelsSchema, nameSchema } from './spec-values.js'
 import { check, flag, listOf, mapOf, openObject, optional, plainData, text, wholeNumber } from './validate.js'
 
 // Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.

@@ -1,31 +1,8 @@
 /** Validates `dependsOn` and `preDeploy`. */
-import { dependencyConditions, dependencyCycle, resolveDependency } from './order.js'
+
+import { dependencyCycle, resolveDependency } from './order.js'
 import type { ServiceSpec } from './service.js'
-import { flag, invalid, listOf, object, oneOf, optional, text, textMap, textOr, wholeNumber } from './validate.js'
-
-const dependenciesMax = 64
-const noNul = /^[^\0]*$/
-const serviceSchema = text(/^[-\w]{1,63}$/, "a service's name")
-
-export const orderEntries = {
-  dependsOn: optional(
-    listOf(
-      textOr(
-        serviceSchema,
-        object({ service: serviceSchema, condition: optional(oneOf(dependencyConditions)), required: optional(flag()) }),
-      ),
-      dependenciesMax,
-      'services, each a name or { service, condition }',
-    ),
-  ),
-  preDeploy: optional(
-    object({
-      command: listOf(text(noNul, 'text without NUL'), 1024, 'command words'),
-      env: optional(textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')),
-      timeoutMs: optional(wholeNumber(1, 86_400_000, 'milliseconds')),
-    }),
-  ),
-}
+import { invalid } from './validate.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): void {

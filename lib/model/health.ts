@@ -35,6 +35,7 @@ export interface HealthCheck {
 
 export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled'>>
 
+export const defaultRetries = 3
 /** The time to become healthy for a check that sets neither `startPeriodMs` nor `retries`. */
 const firstHealthyMs = 60_000
 /** The shortest default start period. Without it, a quick check would kill most programs while they load. */
@@ -53,7 +54,12 @@ export function effectiveHealth(own: HealthCheck | undefined, image: HealthCheck
 /** Commands keep Docker's slow defaults, which images rely on. HTTP and TCP probes start no process and can be frequent. */
 export function healthTimes(check: HealthCheck): HealthTimes {
   const defaultMs = check.http || check.tcp ? 5_000 : 30_000
-  const { intervalMs = defaultMs, timeoutMs = defaultMs, retries = 3, startIntervalMs = Math.min(intervalMs, 1_000) } = check
+  const {
+    intervalMs = defaultMs,
+    timeoutMs = defaultMs,
+    retries = defaultRetries,
+    startIntervalMs = Math.min(intervalMs, 1_000),
+  } = check
   const restMs = check.retries === undefined ? firstHealthyMs - retries * intervalMs : 0
   const { startPeriodMs = Math.max(startPeriodLeastMs, restMs) } = check
   return { intervalMs, timeoutMs, retries, startIntervalMs, startPeriodMs }

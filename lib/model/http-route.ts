@@ -1,5 +1,9 @@
 /** HTTP routes: which requests go to which service. Pure. */
+
 import { createHash } from 'node:crypto'
+
+export const hostForm = /^(?=.{1,253}$)(?:\*|[-\w]{1,63})(?:\.[-\w]{1,63})*$/
+export const pathForm = /^(?=.{1,1024}$)(?!.*\/\.\.?(?:\/|$))(?!.*\/\/)\/[-\w.~%!export interface Route {'()+,;=:@/]*$/
 
 export interface Route {
   /** A host name, or `*.example.com` for each name directly below it. Default `*`: any host. */

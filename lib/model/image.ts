@@ -1,5 +1,5 @@
 /** Image references and registry logins. @see The reference grammar of the OCI distribution project */
-import { invalid, object, text, textMap } from './validate.js'
+import { invalid } from './validate.js'
 
 export const dockerHub = 'docker.io'
 
@@ -41,12 +41,6 @@ const hostForm = /^(?:[a-z0-9][-a-z0-9.]{0,252}|\[[0-9a-f:]{2,45}\])(?::\d{1,5})
 const repositoryForm = /^[a-z0-9]+(?:(?:[._/]|__|-+)[a-z0-9]+)*$/
 const tagForm = /^\w[-\w.]{0,127}$/
 const hubAliases = new Set(['index.docker.io', 'registry-1.docker.io'])
-
-/** @internal */
-export const localImageSchema = object({
-  name: text(/^.{1,512}$/, 'an image'),
-  ids: textMap(/^.{1,255}$/, 'a node name', /^(?:sha256:[0-9a-f]{64})?$/, 'an image id'),
-})
 
 /** Returns undefined if the text is not a reference. */
 export function readImage(image: string): ImageReference | undefined {

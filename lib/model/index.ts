@@ -10,10 +10,11 @@ export { checkLabels, checkNodeDescription, checkNodeName } from './check-node.j
 export { type Cluster, type ClusterSettings, checkClusterSettings, defaultClusterSettings } from './cluster.js'
 export type { Outcome, TaskObservation } from './command.js'
 export type { Config } from './config.js'
+export { replicasMax } from './mode.js'
 export { defaultNetwork, type Network, type NetworkRef } from './network.js'
 export type { Availability, Node, NodeDescription, NodeRole, NodeState } from './node.js'
 export { checkPayload, checkPayloadName, type PayloadKind, type PayloadRef, payloadBytesMax } from './payload.js'
-export { checkName, replicasMax, resolveServiceSpec } from './resolve-service.js'
+export { checkName, resolveServiceSpec } from './resolve-service.js'
 export { addResources, cpuNanosOf, fits, noResources, type Resources, subtractResources } from './resources.js'
 export type { Secret } from './secret.js'
 export type {

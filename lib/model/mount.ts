@@ -54,3 +54,11 @@ export interface TmpfsMount {
   /** Further options as `docker run --tmpfs` takes them, such as `exec` or `uid=1000`. */
   readonly options?: readonly string[]
 }
+
+/** Docker's rule for the names of volumes. */
+export const volumeNameForm = /^[A-Za-z0-9][-\w.]{1,254}$/
+
+export const tmpfsOptionForm =
+  /^(?:exec|suid|dev|(?:no)?(?:dir|rel|strict)?atime|a?sync|dirsync|(?:uid|gid|nr_inodes|nr_blocks|size)=\d{1,20}[kmg%]?)$/
+
+export const volumeWords = 'a volume name of 2 to 255 letters, digits, - _ and .; for a path on the node use type "bind"'

@@ -21,12 +21,11 @@ export interface PreDeploy {
   readonly timeoutMs?: number
 }
 
+export const defaultDependency = { condition: 'service_started', required: true } as const
+
 export function resolveDependency(given: string | Dependency): Required<Dependency> {
-  const {
-    service,
-    condition = 'service_started',
-    required = true,
-  }: Dependency = typeof given === 'string' ? { service: given } : given
+  const dependency: Dependency = typeof given === 'string' ? { service: given } : given
+  const { service, condition = defaultDependency.condition, required = defaultDependency.required } = dependency
   return { service, condition, required }
 }
 

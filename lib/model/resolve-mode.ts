@@ -1,37 +1,16 @@
 /** Validates the mode of a service and fills in its defaults. */
+
 import { cronFault, defaultTimezone, timezoneFault } from './cron.js'
 import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
 import type { RestartPolicy, ServiceSpec } from './service.js'
-import { flag, invalid, object, oneOf, optional, text, textOr, wholeNumber } from './validate.js'
+import { specFields } from './spec-fields.js'
+import { invalid } from './validate.js'
 
 /** Without a limit, a job that cannot succeed would never end, and would block its own schedule. */
 const jobRestartsDefault = 3
-const deadlineMostMs = 365 * 86_400_000
 
-export const modeSchema = textOr(
-  text(/^global$/, '"global", { replicas } or { job }'),
-  object({
-    replicas: optional(wholeNumber(0, replicasMax, 'tasks to keep running')),
-    job: optional(
-      textOr(
-        text(/^global$/, '"global" or { completions, parallel }'),
-        object({
-          completions: optional(wholeNumber(1, replicasMax, 'tasks that must succeed')),
-          parallel: optional(wholeNumber(1, replicasMax, 'tasks that run at once')),
-        }),
-      ),
-    ),
-    schedule: optional(
-      object({
-        cron: text(/\S/, 'a cron expression like "30 3 * * *"'),
-        timezone: optional(text(/\S/, 'a time zone like "Europe/Berlin"')),
-        overlap: optional(oneOf(['skip', 'replace'])),
-        suspended: optional(flag()),
-      }),
-    ),
-    deadlineMs: optional(wholeNumber(1, deadlineMostMs, 'milliseconds that a run may take; leave it out for no limit')),
-  }),
-)
+const { replicas: replicasRow, job, schedule } = specFields.mode.fields
+const scheduleDefaults = { timezone: schedule.fields.timezone.default, overlap: schedule.fields.overlap.default }
 
 /** Refuses keys of a mode that contradict each other, and schedules that cannot be read. */
 export function checkMode({ mode }: ServiceSpec): void {
@@ -74,15 +53,15 @@ export function scaledMode({ name, mode }: ServiceSpec, replicas: number): Servi
   return mode?.job === undefined ? { replicas } : { ...mode, job: { ...mode.job, completions: replicas } }
 }
 
-export function resolveMode(mode: ServiceMode = { replicas: 1 }): ResolvedMode {
+export function resolveMode(mode: ServiceMode = { replicas: replicasRow.default }): ResolvedMode {
   if (typeof mode === 'string') return { replicas: 0, isGlobal: true }
   if (mode.job === undefined) return { replicas: mode.replicas }
   const timing = {
-    ...(mode.schedule && { schedule: { timezone: defaultTimezone, overlap: 'skip' as const, ...mode.schedule } }),
+    ...(mode.schedule && { schedule: { ...scheduleDefaults, ...mode.schedule } }),
     ...(mode.deadlineMs !== undefined && { deadlineMs: mode.deadlineMs }),
   }
   if (mode.job === 'global') return { replicas: 0, isGlobal: true, job: { parallel: replicasMax }, ...timing }
-  const { parallel = 1, completions = parallel } = mode.job
+  const { parallel = job.fields.parallel.default, completions = parallel } = mode.job
   return { replicas: completions, job: { parallel }, ...timing }
 }
 

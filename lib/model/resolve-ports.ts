@@ -13,20 +13,12 @@ import {
 } from './port.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import { parsePorts, portsMax } from './short-ports.js'
-import { anything, check, invalid, listOf, object, oneOf, optional, text, wholeNumber } from './validate.js'
+import { schemaOf } from './spec-field.js'
+import { specFields } from './spec-fields.js'
+import { check, invalid } from './validate.js'
 
-/** `resolvePorts` checks the items. */
-export const portsSchema = listOf(anything(), portsMax, 'ports')
-
-const portSchema = object({
-  name: optional(text(/^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/, 'a name of 1 to 63 letters, digits, - and _')),
-  target: optional(wholeNumber(1, 65_535, 'the port on which the task listens')),
-  published: optional(wholeNumber(0, 65_535, 'the port on which nodes listen, 0 for a free one')),
-  protocol: optional(oneOf(['tcp', 'udp'])),
-  mode: optional(oneOf(['ingress', 'host'])),
-  address: optional(text(/^[0-9A-Fa-f.:]{2,45}$/, 'an IP address')),
-  balance: optional(oneOf(['least-busy', 'round-robin', 'source'])),
-})
+const { fields } = specFields.ports
+const portSchema = schemaOf(fields)
 
 function checkPort(given: unknown, path: string): Port {
   const port = check(portSchema, given, path) as Port
@@ -54,7 +46,8 @@ export function resolvePorts(resolved: ResolvedServiceSpec, given: ServiceSpec['
 }
 
 function withDefaults(port: Port, task: ResolvedServiceSpec['task']): ResolvedPort {
-  const { target, published = target === undefined ? undefined : 0, protocol = 'tcp', mode = 'ingress' } = port
+  const { target, published = target === undefined ? undefined : 0 } = port
+  const { protocol = fields.protocol.default, mode = fields.mode.default } = port
   // A process that listens on the published port itself leaves no room there for the peer.
   const isOwn = target !== undefined && target === published && !hasOwnAddress(task)
   return { ...port, ...(published !== undefined && { published }), protocol, mode: isOwn ? 'host' : mode }

@@ -2,38 +2,20 @@
 import { isIP } from 'node:net'
 import { isContainer } from './driver-abilities.js'
 import type { ResolvedRoute, Route } from './http-route.js'
-import { payloadNameSchema } from './payload.js'
 import type { ResolvedPort } from './port.js'
 import { withPorts } from './resolve-ports.js'
 import type { ResolvedServiceSpec } from './service.js'
-import { flag, invalid, listOf, object, oneOf, optional, text, textOr, wholeNumber } from './validate.js'
+import { specFields } from './spec-fields.js'
+import { invalid } from './validate.js'
 
-const routesMax = 100
-export const hostForm = /^(?=.{1,253}$)(?:\*|[-\w]{1,63})(?:\.[-\w]{1,63})*$/
-export const pathForm = /^(?=.{1,1024}$)(?!.*\/\.\.?(?:\/|$))(?!.*\/\/)\/[-\w.~%!$&'()+,;=:@/]*$/
-
-export const routesSchema = listOf(
-  object({
-    host: optional(text(hostForm, 'an ASCII host name such as example.com or *.example.com, without scheme or port')),
-    path: optional(text(pathForm, 'a path prefix such as /api, without query, wildcard or dot segment')),
-    port: optional(
-      textOr(text(/^[-\w]{1,63}$/, 'the name of a port'), wholeNumber(1, 65_535, 'the port on which the task listens')),
-    ),
-    stripPath: optional(flag()),
-    tls: optional(textOr(oneOf(['acme']), object({ secret: payloadNameSchema, keySecret: optional(payloadNameSchema) }))),
-    redirect: optional(flag()),
-    bodyBytesMax: optional(wholeNumber(0, Number.MAX_SAFE_INTEGER, 'bytes')),
-  }),
-  routesMax,
-  'routes',
-)
+const { fields } = specFields.routes
 
 /** A port that only a route names is added to the spec, unpublished. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function resolveRoutes(spec: ResolvedServiceSpec, given: readonly Route[] = []): ResolvedServiceSpec {
   if (given.length === 0) return spec
   const ports = [...(spec.ports ?? [])]
   const routes: ResolvedRoute[] = []
-  for (const [index, { port, host = '*', path = '/', ...settings }] of given.entries()) {
+  for (const [index, { port, host = fields.host.default, path = fields.path.default, ...settings }] of given.entries()) {
     const at = `routes[${index}]`
     const found = findDeclared(ports, port) ?? impliedPort(spec, port, at)
     if (!ports.includes(found)) ports.push(found)

@@ -153,42 +153,35 @@ export interface ResolvedServiceSpec {
   readonly ports?: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
   readonly drainMs?: number
-  readonly task: {
-    readonly driver: string
-    readonly image?: string
-    readonly localImage?: LocalImage
-    readonly container?: ContainerSettings
-    readonly mounts?: readonly Mount[]
-    readonly health?: HealthCheck
-    /** One for each port of the service, in the same order. */
-    readonly ports?: readonly TaskPort[]
-    readonly command: readonly string[]
-    readonly env: Readonly<Record<string, string>>
-    readonly payload?: string
-    readonly workingDir: string | undefined
-    readonly stopSignal: string
-    /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */
-    readonly usesImageStopSignal?: true
-    readonly stopGraceMs: number
-    readonly selfFenceAfterMs: number | undefined
-    readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number }
-    readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
-    readonly options: unknown
-    readonly secrets: readonly PayloadRef[]
-    readonly configs: readonly PayloadRef[]
-    /** At least one. */
-    readonly networks: readonly NetworkRef[]
-  }
+  readonly task: ResolvedTask
   readonly mode: ResolvedMode
-  readonly placement: { readonly constraints: readonly string[]; readonly spread: readonly string[]; readonly maxPerNode: number }
-  readonly restart: {
-    readonly when: 'any' | 'on-failure' | 'none'
-    readonly delayMs: number
-    readonly attemptsMax: number
-    readonly windowMs: number
-  }
+  readonly placement: Placement & Required<Pick<Placement, 'constraints' | 'spread' | 'maxPerNode'>>
+  readonly restart: RestartPolicy & Required<Pick<RestartPolicy, 'when' | 'delayMs' | 'attemptsMax' | 'windowMs'>>
   /** The spec as the user gave it. Only a replaced version has it. */
   readonly source?: ServiceSpec
+}
+
+/** A task template as a driver gets it. Fields that are not listed here are those of the template. */
+export interface ResolvedTask
+  extends Omit<TaskTemplate, 'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'configs' | 'networks'> {
+  readonly driver: string
+  /** One for each port of the service, in the same order. */
+  readonly ports?: readonly TaskPort[]
+  readonly command: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+  readonly workingDir: string | undefined
+  readonly stopSignal: string
+  /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */
+  readonly usesImageStopSignal?: true
+  readonly stopGraceMs: number
+  readonly selfFenceAfterMs: number | undefined
+  readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number }
+  readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
+  readonly options: unknown
+  readonly secrets: readonly PayloadRef[]
+  readonly configs: readonly PayloadRef[]
+  /** At least one. */
+  readonly networks: readonly NetworkRef[]
 }
 
 /** The replicated record of a service. */

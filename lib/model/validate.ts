@@ -2,6 +2,8 @@
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
 
+export type Schema = v.GenericSchema
+
 const depthMax = 32
 const pathLengthMax = 512
 

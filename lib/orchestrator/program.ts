@@ -1,6 +1,7 @@
 /** Compares a task's template with the current template of its service. Pure. */
-import { isDeepStrictEqual } from 'node:util'
+
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
+import { haveSameProgram } from '../model/spec-change.js'
 import type { View } from '../store/view.js'
 
 /**
@@ -10,5 +11,6 @@ import type { View } from '../store/view.js'
 export function isSameProgram(view: View, service: Service, spec: ResolvedServiceSpec, specVersion: number): boolean {
   if (specVersion === service.specVersion) return true
   if (specVersion < (service.restartedVersion ?? 0)) return false
-  return isDeepStrictEqual(view.spec(service.id, specVersion)?.task, spec.task)
+  const own = view.spec(service.id, specVersion)
+  return own !== undefined && haveSameProgram(own, spec)
 }

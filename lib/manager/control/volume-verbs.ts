@@ -2,8 +2,8 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
-import { volumeNameForm } from '../../model/check-mounts.js'
 import { engineDriverOf } from '../../model/driver-status.js'
+import { volumeNameForm } from '../../model/mount.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { isTerminal } from '../../model/task.js'

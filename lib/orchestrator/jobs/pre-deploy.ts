@@ -5,6 +5,7 @@ import { oneOffSpec, preDeployLabels } from '../../model/one-off.js'
 import type { PreDeploy } from '../../model/order.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { Service } from '../../model/service.js'
+import { specFields } from '../../model/spec-fields.js'
 import { isTerminal, rank } from '../../model/task.js'
 import { idsIn } from '../../store/nouns/service/ops.js'
 import type { View } from '../../store/view.js'
@@ -13,7 +14,7 @@ import type { PlanStep } from '../plan.js'
 import { isMeantToRun } from '../task-facts.js'
 import { runOf } from './run.js'
 
-const timeoutDefaultMs = 300_000
+const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default
 /** Leaves room for the suffix within a name's 63 characters. */
 const stemLengthMax = 52
 

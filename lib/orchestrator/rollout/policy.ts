@@ -1,10 +1,12 @@
 /** The policy of a rollout with its defaults, and the limits that follow from it. Pure. */
+
 import { testMonitorMs } from '../../base/test-settings.js'
 import { healthDeadlineMs, reportedDeadlineMs } from '../../model/health.js'
 import { claimsOfTask } from '../../model/port.js'
 import { defaultMonitorMs, lastGood } from '../../model/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../model/rollout-policy.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
+import { specFields } from '../../model/spec-fields.js'
 import type { Task } from '../../model/task.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism'>> {
@@ -28,16 +30,17 @@ export function policyOf(
   const { update = {} } = given
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
   const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
+  const rows = specFields[rollback === undefined ? 'update' : 'rollback'].fields
   const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
   // A start-first successor would begin with an empty volume at its image's VOLUME.
   const usualOrder = imageVolumesVersion >= (lastGood(kept)?.specVersion ?? 1) ? 'stop-first' : defaultOrder(task)
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
-    delayMs: own.delayMs ?? 0,
+    delayMs: own.delayMs ?? rows.delayMs.default,
     order: task.selfFenceAfterMs === undefined ? (own.order ?? update.order ?? usualOrder) : 'stop-first',
-    onFailure: own.onFailure ?? (rollback === undefined ? 'rollback' : 'pause'),
+    onFailure: own.onFailure ?? rows.onFailure.default,
     monitorMs: own.monitorMs ?? update.monitorMs ?? testMonitorMs ?? defaultMonitorMs,
-    maxFailureRatio: own.maxFailureRatio ?? 0,
+    maxFailureRatio: own.maxFailureRatio ?? rows.maxFailureRatio.default,
     progressDeadlineMs: givenDeadlineMs ?? Math.max(defaultProgressDeadlineMs, healthDeadlineMs(task.health)),
     isDeadlineGiven: givenDeadlineMs !== undefined,
     minRunning: given.availability?.minRunning ?? 0,

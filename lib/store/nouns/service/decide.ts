@@ -5,10 +5,11 @@ import { refuseCycle } from '../../../model/check-order.js'
 import { levelOf } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { haveSameVersion } from '../../../model/spec-change.js'
 import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
 import { packSpec } from './forms.js'
-import { changedSince, idsIn, makesSameTasks, renamed } from './ops.js'
+import { changedSince, idsIn, renamed } from './ops.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -48,7 +49,7 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
 /** Ignores the variables, which the caller has already compared. */
 function makesSameTasksToday(view: View, was: Service, resolved: ResolvedServiceSpec): boolean {
   const old = resolvedToday(view, was)
-  return old !== undefined && makesSameTasks(withoutEnv(old), withoutEnv(resolved))
+  return old !== undefined && haveSameVersion(withoutEnv(old), withoutEnv(resolved))
 }
 
 function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {

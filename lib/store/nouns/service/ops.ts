@@ -7,6 +7,7 @@ import type { PayloadKind } from '../../../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { RollbackCause } from '../../../model/rollout.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
+import { haveSameVersion } from '../../../model/spec-change.js'
 import { newestFieldOf } from '../../../model/spec-level.js'
 import { rank } from '../../../model/task.js'
 import { anything, array, boolean, natural, object, oneOf, optional, type Reader, record, string } from '../../../wire/decode.js'
@@ -50,7 +51,7 @@ export const serviceOps = {
       if (spec.name !== was.spec.name) throw renamed(was, spec.name)
       if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
       const old = draft.tables.spec(id, was.specVersion)
-      const isSame = rollback === undefined && old !== undefined && makesSameTasks(old, resolved)
+      const isSame = rollback === undefined && old !== undefined && haveSameVersion(old, resolved)
       replaceSpec(draft, was, spec, resolved, isSame ? was.specVersion : was.specVersion + 1, rollback)
     },
     ({ spec }) => needOfSpec(spec),
@@ -271,10 +272,6 @@ export function changedSince({ id, spec, version }: Service, expected: number): 
 export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
   const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
   return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename' })
-}
-
-export function makesSameTasks(a: ResolvedServiceSpec, b: ResolvedServiceSpec): boolean {
-  return isDeepStrictEqual([a.task, a.placement, a.restart], [b.task, b.placement, b.restart])
 }
 
 function needOfSpec(spec: ServiceSpec): Need {

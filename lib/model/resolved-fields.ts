@@ -1,0 +1,28 @@
+/** The rows of a task as a worker gets it. They differ from `spec-fields` only where resolving renames or adds a field. */
+
+import type { ResolvedServiceSpec } from './service.js'
+import type { FactTable } from './spec-field.js'
+import { fileAccessFields, specFields } from './spec-fields.js'
+
+const { resources, secrets, configs, ...task } = specFields.task.fields
+const { cpus: _reserved, ...reserve } = resources.fields.reserve.fields
+const { cpus: _limited, ...limit } = resources.fields.limit.fields
+const first = { level: 1, change: 'replace' } as const
+const third = { level: 3, change: 'replace' } as const
+const payload = { ...fileAccessFields, id: first, target: first, uid: first, gid: first, mode: first }
+const engine = { internal: first, subnet: first, driverOptions: first, existing: first }
+
+/**
+ * The fields of level 3 inside `limit`, `secrets`, `configs` and `networks` concern only containers, whose `image` already asks
+ * for that level. So they stand here as 1, and a process may still run on any worker.
+ */
+export const resolvedTaskFields: FactTable<ResolvedServiceSpec['task']> = {
+  ...task,
+  ports: { ...third, fields: { name: third, target: third, published: third, protocol: third, address: third } },
+  usesImageStopSignal: third,
+  reserve: { ...first, fields: { ...reserve, cpuNanos: first } },
+  limit: { ...first, fields: { ...limit, cpuNanos: first, pids: first } },
+  secrets: { ...secrets, fields: payload },
+  configs: { ...configs, fields: payload },
+  networks: { ...first, fields: { id: first, name: first, engine: { ...first, fields: engine } } },
+}

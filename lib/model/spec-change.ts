@@ -1,0 +1,39 @@
+/** Compares resolved specs by the column `change` of `spec-fields`. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { resolvedTaskFields } from './resolved-fields.js'
+import type { ResolvedServiceSpec } from './service.js'
+import type { Change, Facts } from './spec-field.js'
+import { specFields } from './spec-fields.js'
+
+type Comparison = (a: unknown, b: unknown) => boolean
+
+const rows = { ...specFields, task: { ...specFields.task, fields: resolvedTaskFields } }
+
+/** True if a task of one spec may keep running under the other. */
+export const haveSameProgram = comparisonOfSpecs(['replace'])
+/** True if the specs can share a spec version. */
+export const haveSameVersion = comparisonOfSpecs(['replace', 'version'])
+
+function comparisonOfSpecs(changes: readonly Change[]): (a: ResolvedServiceSpec, b: ResolvedServiceSpec) => boolean {
+  return comparisonOf({ level: 1, change: 'replace', fields: rows }, changes)
+}
+
+/** Compares only the fields that have one of these changes. The planners call the result often, so it is built once. */
+export function comparisonOf(row: Facts, changes: readonly Change[]): Comparison {
+  const counts = ({ change, fields = {} }: Facts): boolean => changes.includes(change) && Object.values(fields).every(counts)
+  if (counts(row)) return isDeepStrictEqual
+  const parts = Object.entries(row.fields ?? {})
+    .filter(([, { change }]) => changes.includes(change))
+    .map(([name, inner]) => ({ name, isSame: comparisonOf(inner, changes) }))
+  const compare: Comparison = (a = {}, b = {}) => {
+    if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((item, index) => compare(item, b[index]))
+    if (!isObject(a) || !isObject(b)) return isDeepStrictEqual(a, b)
+    return parts.every(({ name, isSame }) => isSame(a[name], b[name]))
+  }
+  return compare
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
