@@ -1,0 +1,150 @@
+// One history with every operation and every kind of row of level 5. Golden digests depend on it: do not change it.
+import type { ServiceSpec } from '../../lib/model/service.js'
+import type { Op } from '../../lib/store/command.js'
+import { someAccess as access } from './access.js'
+
+const [m, w, e] = ['node00000001', 'node00000002', 'node00000003']
+const [web, job, old] = ['service00001', 'service00002', 'service00003']
+const settings = { heartbeatMs: 1_000, graceFactor: 3, pauseToleranceMs: 5_000, taskHistory: 5 }
+const data = Uint8Array.of(1, 2, 3)
+const wallMs = 1_700_000_000_000
+const labels = { of: 'shop' }
+const joining = { availability: 'active', labels, address: '127.0.0.1:1' } as const
+const description = {
+  hostname: 'h',
+  os: 'linux',
+  arch: 'x64',
+  pid: 1,
+  resources: { cpuNanos: 2e9, memoryBytes: 2 ** 30 },
+  drivers: ['docker'],
+}
+const spec: ServiceSpec = {
+  name: 'web',
+  labels,
+  task: {
+    image: 'nginx:1',
+    env: { A: 'ä' },
+    container: { user: 'www', dns: { servers: ['127.0.0.1'] } },
+    mounts: [{ type: 'volume', source: 'data', target: '/data', shared: false }],
+    health: { http: { path: '/' } },
+    secrets: [{ secret: 'password', mode: 0o400, uid: 1 }],
+    configs: ['nginx'],
+    networks: ['front'],
+    resources: { reserve: { cpus: 0.5 }, limit: { memoryBytes: 2 ** 28, pids: 9 } },
+  },
+  mode: { replicas: 2 },
+  ports: ['8080:80', { target: 81 }],
+  routes: [{ host: 'shop.example.com' }],
+  drainMs: 5,
+  placement: { spread: ['node.labels.of'] },
+  restart: { attemptsMax: 2 },
+}
+const task = { command: ['true'] }
+const step = { specVersion: 2, phase: 'updating', done: 1, total: 2, failed: [2], reason: 'waits' } as const
+const timetable = { expression: '* * * * *', timezone: 'UTC', missed: 'skip' } as const
+
+const beforeLeases: readonly Op[] = [
+  { op: 'cluster.found', id: 'cluster00001', access, settings },
+  { op: 'service.create', id: old, spec: { name: 'old', task } },
+  { op: 'service.update', id: old, spec: { name: 'old', task, restart: { when: 'none' } } },
+  { op: 'cluster.level', level: 5, expect: 3, fencesFromMs: wallMs },
+  { op: 'cluster.access', access: { ...access, revoked: ['x'] }, ifVersion: 1 },
+  { op: 'cluster.settings', settings: { ...settings, taskHistory: 2 } },
+  { op: 'node.create', id: m, name: 'm', role: 'manager', ...joining, raftId: 1 },
+  { op: 'node.create', id: w, name: 'w', role: 'worker', ...joining, raftId: undefined },
+  { op: 'node.create', id: e, name: 'e', role: 'worker', ...joining, raftId: undefined, isEphemeral: true },
+  { op: 'node.certify', id: e, key: 'k2', root: 'r', notAfterMs: 2 * wallMs, before: 'k1' },
+  { op: 'node.seen', id: e, key: 'k2' },
+  { op: 'node.status', id: e, state: 'down', message: 'silent' },
+  { op: 'node.status', id: m, state: 'ready', message: '', description },
+  { op: 'secret.create', id: 'secret000001', name: 'password', labels, sealed: data },
+  { op: 'secret.create', id: 'secret000002', name: 'spare', labels, sealed: data },
+  { op: 'secret.update', id: 'secret000001', labels: { of: null } },
+  { op: 'config.create', id: 'config000001', name: 'nginx', labels, data },
+  { op: 'config.create', id: 'config000002', name: 'spare', labels, data },
+  { op: 'config.update', id: 'config000001', labels: { for: 'web' } },
+  { op: 'network.create', id: 'network00001', name: 'front', labels, engine: { internal: true } },
+  { op: 'network.create', id: 'network00002', name: 'spare', labels },
+  { op: 'registry.login', id: 'example.com', username: 'u', sealed: data },
+  { op: 'registry.login', id: 'example.org', username: 'u', sealed: data },
+  { op: 'service.create', id: web, spec },
+  { op: 'service.proved', id: web, specVersion: 1 },
+  { op: 'service.imageVolumes', id: web, specVersion: 1 },
+  { op: 'tasks.create', service: web, specVersion: 1, slotFrom: 1, slotTo: 3, desired: 'running', startAfterMs: 7 },
+  { op: 'tasks.assign', tasks: [1, 2], nodes: [m, m] },
+  {
+    op: 'tasks.observe',
+    updates: [
+      { task: 1, state: 'preparing', message: 'pulls' },
+      { task: 2, state: 'failed', message: 'no', exitCode: 1 },
+    ],
+  },
+  { op: 'tasks.progress', tasks: [1], message: 'half' },
+  { op: 'tasks.desire', tasks: [2, 3], desired: 'shutdown' },
+  { op: 'service.update', id: web, spec: { ...spec, task: { ...spec.task, image: 'nginx:2' } } },
+  { op: 'rollout.step', id: web, step },
+  { op: 'rollout.steer', id: web, action: 'pause' },
+  { op: 'service.restart', id: web, tasks: 'all' },
+  { op: 'service.preDeployed', id: web, specVersion: 3 },
+  { op: 'service.certified', id: web },
+  { op: 'service.ensured', name: 'web', ensured: { digests: ['d'], replicas: 2 } },
+  { op: 'service.create', id: job, spec: { name: 'job', task, mode: { job: {}, schedule: { cron: '@daily' } } } },
+  { op: 'job.start', id: job, specVersion: 1, wallMs, forMs: wallMs },
+  { op: 'job.record', id: job, specVersion: 2, run: { specVersion: 2, state: 'failed', why: 'no', exitCode: 1 } },
+  { op: 'job.skip', id: job, specVersion: 2, times: { fromMs: 1, toMs: 2, why: 'busy' } },
+  { op: 'volume.adopt', name: 'found', node: w },
+  { op: 'volume.bind', name: 'moved', node: m, hasData: true, awaits: 'creation' },
+  { op: 'volume.mark', name: 'moved', node: m, mark: 'x' },
+  { op: 'node.update', id: w, availability: 'drain', labels: { zone: 'eu' } },
+  { op: 'node.drain', id: w, timeoutMs: 0, isHolding: true },
+  { op: 'node.drained', id: w, untilMs: wallMs, stopped: ['web.1'], isExpired: true },
+  { op: 'node.desire', id: w, role: 'manager' },
+  { op: 'node.become', id: w, role: 'manager', raftId: 2 },
+  { op: 'events.add', events: [{ kind: 'task', action: 'failed', name: 'web.2', detail: 'no', lines: ['a'] }] },
+]
+
+const lease = `n.${beforeLeases.length + 1}`
+const opened = beforeLeases.length + 18
+
+/** Each operation is one command at the next index, from 1. */
+export const history: readonly Op[] = [
+  ...beforeLeases,
+  { op: 'lease.open', wallMs, nonce: 'n', node: m, epoch: 1, address: '', ttlMs: 5_000 },
+  { op: 'claim.ask', wallMs, ticket: 't1', lease, name: 'nightly', kind: 'schedule', ifFree: false, timetable },
+  { op: 'claim.ask', wallMs, ticket: 't2', lease, name: 'lock', kind: 'lock', ifFree: true },
+  { op: 'run.start', wallMs, ticket: 't1', forMs: wallMs + 60_000 },
+  { op: 'run.end', wallMs, ticket: 't1', fence: 1, error: 'no' },
+  { op: 'run.succeed', wallMs, name: 'nightly', ticket: 't1', fence: 1 },
+  { op: 'run.skip', wallMs, ticket: 't1', fromMs: 1, toMs: 2, why: 'busy' },
+  { op: 'kv.put', key: 'plain', value: data },
+  { op: 'kv.put', key: 'größer', value: new Uint8Array(300), ifVersion: 'absent' },
+  { op: 'kv.put', key: 'held', value: data },
+  { op: 'kv.lifetime', key: 'held', ttlMs: 9, lease },
+  { op: 'kv.check', key: 'plain', value: data },
+  { op: 'kv.increment', key: 'count', by: -2, ttlMs: 9 },
+  { op: 'kv.increment', key: 'brief', by: 1, ttlMs: 0 },
+  { op: 'kv.expire', count: 5 },
+  { op: 'kv.delete', key: 'absent' },
+  { op: 'machine.open', name: 'b' },
+  { op: 'machine.open', name: 'a', version: 1 },
+  { op: 'machine.version', name: 'a', version: 2 },
+  { op: 'machine.piece', name: 'a', checkpoint: 'c', index: opened, number: 0, data },
+  { op: 'machine.switch', name: 'a', checkpoint: 'c', pieces: 1, version: 2 },
+  { op: 'machine.append', name: 'a', data, version: 2 },
+  { op: 'machine.append', name: 'b', data },
+  { op: 'machine.digest', name: 'a', digest: { from: opened, to: opened, value: 7, by: 'm' } },
+  { op: 'tasks.remove', tasks: [3] },
+  { op: 'nodes.forget', nodes: [e] },
+  { op: 'secret.remove', id: 'secret000002' },
+  { op: 'config.remove', id: 'config000002' },
+  { op: 'network.remove', id: 'network00002' },
+  { op: 'registry.logout', id: 'example.org' },
+  { op: 'volume.forget', name: 'found' },
+  { op: 'claim.drop', wallMs, ticket: 't2' },
+  { op: 'machine.remove', name: 'b' },
+  { op: 'service.retire', id: old },
+  { op: 'service.remove', id: web },
+  { op: 'lease.end', wallMs, lease },
+  { op: 'node.remove', id: w },
+  { op: 'cluster.recover', keep: m },
+]
