@@ -28,7 +28,7 @@ const lints = [
 const packageChecks = [
   ['package is well formed (publint)', bin('publint'), '--strict'],
   ['types resolve for consumers (attw)', bin('attw'), '--pack', '.', '--profile', 'esm-only', '--no-emoji'],
-  ['docs/reference/errors.md says what lib/base/errors.ts says', process.execPath, 'scripts/errors-doc.mjs', '--check'],
+  ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]
 

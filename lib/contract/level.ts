@@ -12,6 +12,7 @@ export interface LevelStatus {
 }
 
 export interface Level {
+  /** The cluster's level, and the managers that keep it from rising. */
   show(o?: Call): Promise<LevelStatus>
   /** Keeps the cluster at its level, so that the release before can be put back. */
   hold(o?: Call): Promise<LevelStatus>

@@ -1,0 +1,35 @@
+// Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md and errors.md.
+// --check: writes nothing, and fails if a page is stale. Both ways fail on a missing description or a wrong example.
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { apiPages } from './reference/api-pages.mjs'
+import { catalogue } from './reference/catalogue.mjs'
+import { errorsPage } from './reference/errors-page.mjs'
+import { exampleProblems } from './reference/examples.mjs'
+import { openProgram, root } from './reference/program.mjs'
+import { specPage } from './reference/spec-page.mjs'
+
+const dir = join(root, 'docs', 'reference')
+const program = openProgram()
+const items = catalogue(program)
+const problems = exampleProblems(program, items)
+const complain = (problem) => problems.push(problem)
+const pages = new Map([
+  ...apiPages(program, items, complain),
+  ['spec.md', specPage(program, items, complain)],
+  ['errors.md', errorsPage(items, complain)],
+])
+
+const present = existsSync(join(dir, 'api')) ? readdirSync(join(dir, 'api')).map((name) => `api/${name}`) : []
+for (const name of new Set([...pages.keys(), ...present])) {
+  const [file, text] = [join(dir, name), pages.get(name)]
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
+  if (process.argv.includes('--check')) complain(`docs/reference/${name} is stale: run \`npm run reference\``)
+  else if (text === undefined) rmSync(file)
+  else {
+    mkdirSync(join(file, '..'), { recursive: true })
+    writeFileSync(file, text)
+  }
+}
+for (const problem of new Set(problems)) console.error(problem)
+process.exitCode = problems.length > 0 ? 1 : 0

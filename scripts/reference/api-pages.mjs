@@ -1,0 +1,190 @@
+// The index of the API, and one page for each area.
+import ts from 'typescript'
+import { mainCalls } from './areas.mjs'
+import { allAreas, referencesIn } from './catalogue.mjs'
+import { codeOf } from './examples.mjs'
+import { generatedNote, linkTo, pageOf, prose, table } from './markdown.mjs'
+import { commentOf, entries, nodesIn } from './program.mjs'
+
+const tagTitles = { throws: 'Throws', param: 'Parameter', returns: 'Returns', see: 'See', deprecated: 'Deprecated' }
+
+/** Pairs of a path below docs/reference and a text. */
+export function apiPages(program, items, complain) {
+  const examples = new Map()
+  const pages = allAreas.map((area) => {
+    const from = `api/${area.page}.md`
+    const page = { checker: program.getTypeChecker(), items, from, complain, examples }
+    const own = [...items.values()].filter((item) => item.area === area).sort(inOrderOf(area))
+    const intro = `This page describes ${area.roots ? 'a part of ' : ''}\`${area.entry}\`. The [index](../api.md) lists all exports.`
+    const contents = own.filter(({ exports }) => exports.length > 0).map((item) => linkTo(item, item.name, from))
+    return [from, pageOf([`# ${area.title}`, generatedNote, intro, contents.join(', '), own.map((item) => section(item, page))])]
+  })
+  for (const name of mainCalls) if (!examples.has(name)) complain(`${name} is a main call, and has no @example`)
+  return [['api.md', indexPage([...items.values()], examples)], ...pages]
+}
+
+/** The names at which the area begins, then the exported values, the exported types, and the rest. */
+function inOrderOf({ roots = [] }) {
+  const rank = ({ name, kind, exports }) => {
+    if (roots.includes(name)) return roots.indexOf(name) - roots.length
+    return exports.length === 0 ? 3 : ({ class: 0, function: 1 }[kind] ?? 2)
+  }
+  return (a, b) => rank(a) - rank(b) || a.heading.split(' ')[1].localeCompare(b.heading.split(' ')[1], 'en')
+}
+
+function indexPage(items, examples) {
+  const pages = allAreas.map(({ page, title, entry }) => {
+    const calls = [...examples].filter(([, { area }]) => area.page === page).map(([name, item]) => linkTo(item, name, 'api.md'))
+    return [`[${title}](api/${page}.md)`, `\`${entry}\``, calls.join(', ')]
+  })
+  const exportsOf = (entry) =>
+    items
+      .flatMap((item) => item.exports.filter((each) => each.entry === entry).map(({ name }) => ({ name, item })))
+      .sort((a, b) => a.name.localeCompare(b.name, 'en'))
+      .map(({ name, item }) => linkTo(item, name, 'api.md'))
+  return pageOf([
+    '# The API',
+    generatedNote,
+    'A program begins with `createPeer`, which makes its process a member of a cluster, or with `connect`, which uses a cluster ' +
+      'from outside. Both give a `Cluster`. The [fields of a spec](spec.md) and the [error codes](errors.md) have pages of their own.',
+    'In the examples, `peer` is what `createPeer` gave, `cluster` is a peer or a client, and `signal` is an `AbortSignal`. ' +
+      'The signatures leave out `readonly`.',
+    table(['page', 'import from', 'calls with an example'], pages),
+    [...entries.keys()].map((entry) => [`## Exports of ${entry}`, exportsOf(entry).join(',\n')]),
+  ])
+}
+
+function section(item, page) {
+  const { name, kind, heading, declarations, exports } = item
+  const as = (each) => `\`${each.entry}\`${each.name === name ? '' : ` as \`${each.name}\``}`
+  const origin = exports.length > 0 ? `Exported by ${exports.map(as).join(' and ')}.` : 'Not exported by name.'
+  if (exports.length > 0 && ['function', 'class'].includes(kind)) demandDescription(name, declarations, page)
+  if (kind !== 'interface' && kind !== 'class') return [`## ${heading}`, declared(name, item, declarations, page), origin]
+
+  const members = declarations.flatMap((each) => [...each.members]).filter(isPublic)
+  const bases = declarations.flatMap((each) => each.heritageClauses ?? []).flatMap(({ types }) => types)
+  const parameters = declarations[0].typeParameters?.map((each) => typeText(each, page))
+  const rows = name === 'ErrorDetail' ? [] : members.filter((each) => !isCall(each)).flatMap((each) => rowsOf(each, '', page))
+  const calls = [...new Set(members.filter(isCall).map(nameOf))].map((call) => {
+    const overloads = members.filter((each) => nameOf(each) === call)
+    const path = `${name}.${call}`
+    if (item.area.entry === 'skein' && call !== 'constructor' && !call.startsWith('[')) demandDescription(path, overloads, page)
+    return [`### ${path}`, declared(path, { area: item.area, heading: path }, overloads, page)]
+  })
+  return [
+    `## ${heading}`,
+    declarations.map((each) => described(name, item, each, page)),
+    [
+      origin,
+      parameters && `Type parameters: ${parameters.join(', ')}.`,
+      bases.length > 0 && `Has all members of ${bases.map((each) => typeText(each, page)).join(', ')}.`,
+    ]
+      .filter(Boolean)
+      .join(' '),
+    name === 'ErrorDetail' && 'Its members are the [error codes](../errors.md).',
+    rows.length > 0 && table(['member', 'type', 'meaning'], rows),
+    calls,
+  ]
+}
+
+function demandDescription(name, declarations, { complain }) {
+  if (declarations.every((each) => commentOf(each).text === '')) complain(`${name} has no description`)
+}
+
+/** The signatures, their comments, and links to the types in them. */
+function declared(name, place, declarations, page) {
+  const used = new Set(
+    declarations.flatMap((each) => referencesIn(page.checker, each)).map(({ symbol }) => page.items.get(symbol)),
+  )
+  const links = [...used].filter((item) => item !== undefined && item !== place).map((item) => linkTo(item, item.name, page.from))
+  return [
+    `\`\`\`ts\n${declarations.map(signatureOf).join('\n')}\n\`\`\``,
+    declarations.map((each) => described(name, place, each, page)),
+    links.length > 0 && `Types: ${links.join(', ')}.`,
+  ]
+}
+
+function described(name, place, declaration, { from, examples }) {
+  const { text, tags } = commentOf(declaration)
+  const shown = tags.filter((tag) => tag.name === 'example').map((tag) => `Example:\n\n\`\`\`ts\n${codeOf(tag)}\n\`\`\``)
+  if (shown.length > 0) examples.set(name, place)
+  const notes = tags.filter((tag) => tag.name in tagTitles).map((tag) => `- ${noteOf(tag, from).replace(/\s+/g, ' ')}`)
+  return [prose(text, from), notes.join('\n'), shown]
+}
+
+function noteOf({ name, text }, from) {
+  const words = name === 'param' ? text.replace(/^\w+/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
+  return `${tagTitles[name]} ${prose(words, from)}`
+}
+
+/** A row for the member, and rows for the members of an object type that it declares in place, if they have comments. */
+function rowsOf(member, prefix, page) {
+  const { text, tags } = commentOf(member)
+  const meaning = [prose(text, page.from), ...tags.filter(({ name }) => name in tagTitles).map((tag) => noteOf(tag, page.from))]
+  const path = `${prefix}${nameOf(member)}`
+  const inner = nodesIn(member).filter(
+    (node) => node !== member && ts.isTypeElement(node) && ts.findAncestor(node.parent, isMember) === member,
+  )
+  const hasComments = inner.some((each) => nodesIn(each).some((node) => node.jsDoc !== undefined))
+  const type = hasComments && ts.isTypeLiteralNode(member.type) ? 'object' : typeText(member.type ?? member.initializer, page)
+  const row = [`\`${path}${member.questionToken ? '?' : ''}\``, type, meaning.join(' ')]
+  return [row, ...(hasComments ? inner.flatMap((each) => rowsOf(each, `${path}.`, page)) : [])]
+}
+
+/** A type on one line, in which the names of other types are links. */
+function typeText(node, { checker, items, from }) {
+  if (node === undefined) return ''
+  const { text } = node.getSourceFile()
+  const code = (start, end) => {
+    const piece = oneLine(text.slice(start, end).replace(/\/\*\*[\s\S]*?\*\//g, '')).replaceAll('`', "'")
+    return piece.replace(/\S(.*\S)?/, '`$&`')
+  }
+  let [written, at] = ['', node.getStart()]
+  for (const { node: name, symbol } of referencesIn(checker, node).filter((each) => items.has(each.symbol))) {
+    written += code(at, name.getStart()) + linkTo(items.get(symbol), items.get(symbol).name, from)
+    at = name.end
+  }
+  return written + code(at, node.end)
+}
+
+function signatureOf(declaration) {
+  const text = `${ts.isVariableDeclaration(declaration) ? 'const ' : ''}${declaration.getText()}`.replace(
+    /^(export )?(declare )?|;$/g,
+    '',
+  )
+  if (!text.includes('/**') && oneLine(text).length <= 120) return oneLine(text)
+  const indent = ts.isSourceFile(declaration.parent) || ts.isVariableDeclaration(declaration) ? /^$/gm : /^ {4}/gm
+  return plain(text)
+    .replace(indent, '')
+    .replace(/^( {4})+/gm, (spaces) => spaces.slice(spaces.length / 2))
+    .replace(/;$/gm, '')
+}
+
+function plain(text) {
+  return text.replace(/\breadonly |import\(['"][^)]*\)\./g, '')
+}
+
+function oneLine(text) {
+  return plain(text).replace(/\s+/g, ' ').replace(/; \}/g, ' }')
+}
+
+function nameOf(member) {
+  if (ts.isIndexSignatureDeclaration(member)) return `[${member.parameters[0].getText()}]`
+  return member.name?.getText() ?? (ts.isCallSignatureDeclaration(member) ? 'call' : 'constructor')
+}
+
+function isMember(node) {
+  return ts.isTypeElement(node) || ts.isClassElement(node)
+}
+
+function isPublic(member) {
+  return (
+    !nameOf(member).startsWith('#') && !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier)
+  )
+}
+
+/** Calls get a heading of their own, and so does a property with an example. */
+function isCall(member) {
+  const isSignature = ts.isFunctionLike(member) && !ts.isAccessor(member) && !ts.isIndexSignatureDeclaration(member)
+  return isSignature || commentOf(member).tags.some(({ name }) => name === 'example')
+}

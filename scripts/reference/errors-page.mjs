@@ -1,0 +1,31 @@
+// The page of error codes, from the members of `ErrorDetail`.
+import { generatedNote, pageOf, prose, table } from './markdown.mjs'
+import { commentOf } from './program.mjs'
+
+const example = `\`\`\`js
+import { isSkeinError } from 'skein'
+
+try {
+  await peer.services.get('web')
+} catch (error) {
+  if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+  console.log(error.detail.kind, error.detail.ref) // service web
+}
+\`\`\``
+
+export function errorsPage(items, complain) {
+  const [{ members }] = [...items.values()].find(({ name }) => name === 'ErrorDetail').declarations
+  const rows = members.map((member) => {
+    const { text } = commentOf(member)
+    if (text === '') complain(`${member.name.text} has no description`)
+    const fields = member.type.members?.flatMap(({ name }) => (name === undefined ? [] : [`\`${name.text}\``])) ?? []
+    return [`\`${member.name.text}\``, prose(text, 'errors.md'), fields.join(', ')]
+  })
+  return pageOf([
+    '# Errors',
+    generatedNote,
+    'Every error of skein is a `SkeinError`. Its `code` says what went wrong, and its `detail` has the fields in the last column.',
+    example,
+    table(['code', 'what it means', 'detail'], rows),
+  ])
+}
