@@ -21,6 +21,7 @@ const waiting = [
   'peer/membership/live-membership',
   'scripts/',
   'system/',
+  'tutorials/',
   'raft/autopilot/',
 ]
 
@@ -77,6 +78,7 @@ const simulations = [
 
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
+  'system/shop-tutorial',
   'system/images',
   'system/builds',
   'system/image-pins',

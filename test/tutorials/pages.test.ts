@@ -1,0 +1,82 @@
+/** Follows the pages that need only Node. test/system/shop-tutorial.test.ts follows the shop's. */
+import { spawn } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import t, { type Test } from 'tap'
+import { page, root } from '../documents.js'
+import { unusedPort } from '../support/reach.js'
+import { fits, follow } from './reader.js'
+import { Terminal } from './terminal.js'
+
+/** The package is linked in place of being installed, so these two ask no registry. */
+const npmAndNpx = `npm() { [ "$1" = install ]; }
+npx() { [ "$1" = skein ] && shift && node node_modules/skein/dist/npm/cli.js "$@"; }`
+
+t.jobs = 3
+t.setTimeout(300_000)
+const options = { timeout: 240_000, skip: process.platform === 'win32' && 'needs a POSIX shell' }
+
+async function openTerminal(t: Test): Promise<{ terminals: Record<string, Terminal>; dir: string }> {
+  const dir = mkdtempSync(join(tmpdir(), 'tutorial-'))
+  mkdirSync(join(dir, 'node_modules'))
+  symlinkSync(root, join(dir, 'node_modules', 'skein'))
+  const shell = spawn('sh', { cwd: dir, env: { PATH: `${dirname(process.execPath)}:${process.env.PATH}` } })
+  const terminal = new Terminal(shell)
+  t.teardown(async () => {
+    await terminal.type('jobs -p > jobs; kill -9 $(cat jobs); wait')
+    shell.stdin.end()
+    rmSync(dir, { recursive: true })
+  })
+  await terminal.type(npmAndNpx)
+  return { terminals: { '': terminal }, dir }
+}
+
+t.test('app.md: three processes share their state, and outlive their leader', options, async (t) => {
+  const { terminals, dir } = await openTerminal(t)
+  const ports = [await unusedPort(), await unusedPort(), await unusedPort()]
+  const text = page('start/app')
+    .replace(/:700([123])/g, (_, number) => `:${ports[number - 1]}`)
+    .replace(/:700\$\{number\}/, `:\${[${ports}][number - 1]}`)
+  const cleanUp = text.indexOf('## 7. Clean up')
+  const varying = [/\bapp[123]\b/g, /^[a-z0-9]{12}\b/g, /\d{4}-\S+Z/g]
+  const transcript = await follow(t, text.slice(0, cleanUp), { terminals, varying })
+
+  // The page's output is compared without the names, so what it says about them is checked here.
+  const linesOf = (command: string) =>
+    transcript
+      .find(([typed]) => typed.includes(command))?.[1]
+      .trim()
+      .split('\n') ?? []
+  t.strictSame(linesOf('kv get guests').sort(), ['app1', 'app2', 'app3'])
+  const killed = `app${(await terminals['']?.type('echo $n'))?.output.trim()}`
+  t.notMatch(
+    linesOf('skein status').find((line) => line.startsWith('leader')),
+    killed,
+    'another process leads',
+  )
+  t.strictSame(linesOf('number 4'), [`${killed} is start number 4`])
+  const reports = (): string[] => readFileSync(join(dir, 'app.log'), 'utf8').match(/(?<=report of ).*/g) ?? []
+  const wait = `\n\n\`\`\`console\n$ [ "$(grep -c 'report of' app.log)" -gt ${reports().length} ] # repeat until the reports go on\n\`\`\``
+  await follow(t, wait, { terminals })
+  t.strictSame(reports(), [...new Set(reports())], 'no time has two reports')
+  await follow(t, text.slice(cleanUp), { terminals })
+})
+
+t.test('raft.md prints what it shows', options, async (t) => {
+  const { terminals, dir } = await openTerminal(t)
+  await follow(t, page('start/raft'), { terminals })
+  t.match(readFileSync(join(dir, 'lab.html'), 'utf8'), 'Why terms', 'the lab has the lesson that the page names')
+})
+
+t.test('simulation.md prints what it shows', options, async (t) => {
+  t.ok((await follow(t, page('guides/simulation'), await openTerminal(t))).length >= 8)
+})
+
+t.test('output that differs from the page does not fit', async (t) => {
+  t.ok(fits(['a  b', 'c … e'], 'a b\nc d e\n', []))
+  t.notOk(fits(['a', 'b'], 'b\na\n', []), 'another order')
+  t.notOk(fits(['a'], 'a\nb\n', []), 'one more line')
+  t.notOk(fits(['…', 'a', 'a'], 'b\na\n', [/x/g]), 'one line less')
+  t.ok(fits(['h1 leads', 'h2 follows'], 'h1 follows\nh3 leads\n', [/h\d/g]))
+})
