@@ -13,8 +13,18 @@ import { get } from './web.js'
 
 export const hasPebble = spawnSync('pebble', ['-h']).error === undefined
 
-/** This process trusts the server from now on. @param addresses The IP address of each name that exists. */
-export async function startPebble(dir: string, port: number, httpPort: number, addresses: Readonly<Record<string, string>>) {
+/**
+ * This process trusts the server from now on.
+ * @param addresses The IP address of each name that exists.
+ * @param host Where the server listens. Any other address than loopback must be inside a lab.
+ */
+export async function startPebble(
+  dir: string,
+  port: number,
+  httpPort: number,
+  addresses: Readonly<Record<string, string>>,
+  host = '127.0.0.1',
+) {
   const dns = createSocket('udp4', (packet, from) => {
     const { id, questions = [] } = decode(packet)
     const known = questions.filter(({ type, name }) => type === 'A' && name in addresses)
@@ -22,10 +32,10 @@ export async function startPebble(dir: string, port: number, httpPort: number, a
     dns.send(encode({ type: 'response', id, questions, answers }), from.port, from.address)
   })
   await once(dns.bind(0, '127.0.0.1'), 'listening')
-  const [ca, certificate, config] = [selfSigned('IP:127.0.0.1'), join(dir, 'tls.pem'), join(dir, 'pebble.json')]
-  const management = `127.0.0.1:${await unusedPort()}`
+  const [ca, certificate, config] = [selfSigned(`IP:${host}`), join(dir, 'tls.pem'), join(dir, 'pebble.json')]
+  const management = `${host}:${await unusedPort()}`
   const pebble = {
-    listenAddress: `127.0.0.1:${port}`,
+    listenAddress: `${host}:${port}`,
     managementListenAddress: management,
     httpPort,
     certificate,
@@ -39,9 +49,11 @@ export async function startPebble(dir: string, port: number, httpPort: number, a
   const log: string[] = []
   child.stdout.on('data', (chunk) => log.push(String(chunk)))
   globalAgent.options.ca = ca
-  const read = (url: string) => eventually('pebble answers', () => get('127.0.0.1', url, { ca }).catch(() => undefined))
-  await read(`https://127.0.0.1:${port}/dir`)
+  const read = (url: string) => eventually('pebble answers', () => get(host, url, { ca }).catch(() => undefined))
+  await read(`https://${host}:${port}/dir`)
   return {
+    /** The server's own certificate. */
+    certificate: ca,
     root: (await read(`https://${management}/roots/0`)).body,
     orders: () => log.join('').split('Added order').length - 1,
     async stop() {
