@@ -1,8 +1,8 @@
 /** Says which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
 import { SkeinError } from '../base/errors.js'
 import type { LinkRole } from '../security/index.js'
+import type { CallLane } from './call.js'
 import { type AnyVerb, traitsOf, verbNames } from './control.js'
-import type { CallLane } from './define.js'
 import { type Method, peerMethods } from './peers/methods.js'
 import { accesses, type Principal, type Scope } from './principal.js'
 

@@ -52,3 +52,13 @@ export interface CallHead {
  * never yield to the event loop, and would block the renewals of its own leases.
  */
 export const busyPauseMs = 50
+
+/**
+ * Each lane of a link has its own limit on calls in flight, so no lane can starve another.
+ * - `upkeep`: sessions, certificates and renewals of leases. Without these calls a process loses what it holds.
+ * - `grants`: the streams of leases, which stay open.
+ * - `claims`: asking for locks and duties, and releasing them.
+ * - `status`: the probe by which a caller chooses its manager.
+ * - `other`: everything else, such as an app's reads, writes and watches.
+ */
+export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'

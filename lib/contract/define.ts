@@ -1,16 +1,7 @@
 /** The form of a verb's declaration. The gate, the links and the client read it, and none of them tests a verb's name. */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../model/service.js'
-
-/**
- * Each lane of a link has its own limit on calls in flight, so no lane can starve another.
- * - `upkeep`: sessions, certificates and renewals of leases. Without these calls a process loses what it holds.
- * - `grants`: the streams of leases, which stay open.
- * - `claims`: asking for locks and duties, and releasing them.
- * - `status`: the probe by which a caller chooses its manager.
- * - `other`: everything else, such as an app's reads, writes and watches.
- */
-export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'
+import type { CallLane } from './call.js'
 
 interface Common<Schema, Params, Result> {
   readonly params: Schema

@@ -1,5 +1,5 @@
 /** The methods that peers call on each other, apart from the control verbs. */
-import type { CallLane } from '../define.js'
+import type { CallLane } from '../call.js'
 import { accesses, type Scopes } from '../principal.js'
 
 export interface Method {

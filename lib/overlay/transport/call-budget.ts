@@ -1,5 +1,5 @@
 /** How many calls may be in flight on one link, in one direction. Each lane has its own count, so no lane can starve another. */
-import type { CallLane } from '../../contract/define.js'
+import type { CallLane } from '../../contract/call.js'
 import type { LinkRole } from '../../security/index.js'
 
 const callsMax = 1024
