@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec } from './service.js'
-import type { Change, Facts } from './spec-field.js'
+import type { TaskChange, Facts } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 
 type Comparison = (a: unknown, b: unknown) => boolean
@@ -15,12 +15,12 @@ export const haveSameProgram = comparisonOfSpecs(['replace'])
 /** True if the specs can share a spec version. */
 export const haveSameVersion = comparisonOfSpecs(['replace', 'version'])
 
-function comparisonOfSpecs(changes: readonly Change[]): (a: ResolvedServiceSpec, b: ResolvedServiceSpec) => boolean {
+function comparisonOfSpecs(changes: readonly TaskChange[]): (a: ResolvedServiceSpec, b: ResolvedServiceSpec) => boolean {
   return comparisonOf({ level: 1, change: 'replace', fields: rows }, changes)
 }
 
 /** Compares only the fields that have one of these changes. The planners call the result often, so it is built once. */
-export function comparisonOf(row: Facts, changes: readonly Change[]): Comparison {
+export function comparisonOf(row: Facts, changes: readonly TaskChange[]): Comparison {
   const counts = ({ change, fields = {} }: Facts): boolean => changes.includes(change) && Object.values(fields).every(counts)
   if (counts(row)) return isDeepStrictEqual
   const parts = Object.entries(row.fields ?? {})

@@ -2,7 +2,7 @@
 import { object, optional, type Schema } from './validate.js'
 
 /** What a new value does to a service's tasks. A field that holds objects has the strongest value of their fields. */
-export type Change =
+export type TaskChange =
   /** A rollout replaces the tasks. */
   | 'replace'
   /** A new spec version begins. Tasks keep running if they still fit the placement. */
@@ -14,7 +14,7 @@ export type Change =
 export interface Facts {
   /** The first level at which managers store the field and workers obey it. A new field writes down the current `releaseLevel`. */
   readonly level: number
-  readonly change: Change
+  readonly change: TaskChange
   /** The rows of the object, or of the objects in the list, that the field holds. */
   readonly fields?: Readonly<Record<string, Facts>>
 }

@@ -19,8 +19,10 @@ export class Draft {
   readonly by: string
   /** A number for the caller. It is kept with the outcome, so a retry gets it too. */
   result: number | undefined
-  /** Previous values of the rows, in the order of their first write, and the functions of `onUndo` among them. */
-  readonly #was: (Row | (() => void))[] = []
+  /** Previous values of the rows, in the order of their first write. */
+  readonly #was: Row[] = []
+  /** Each with the number of rows that were written before it. */
+  #undoers: [rows: number, undo: () => void][] | undefined
   readonly #touched = new Map<Row['kind'], Set<Row['key']>>()
 
   constructor(
@@ -39,7 +41,7 @@ export class Draft {
 
   /** The written rows as they were before the command. */
   get previous(): readonly Row[] {
-    return this.#was.filter((was) => typeof was !== 'function')
+    return this.#was
   }
 
   write(row: Row): void {
@@ -49,17 +51,22 @@ export class Draft {
 
   /** For a change of very many rows that bypasses `write`. Such a change reaches no watcher and makes no event. */
   onUndo(undo: () => void): void {
-    this.#was.push(undo)
+    this.#undoers ??= []
+    this.#undoers.push([this.#was.length, undo])
   }
 
   /** Rolls back in reverse order, so that a name which moved between records returns to its first owner. */
   undo(): void {
-    for (const was of this.#was.reverse()) {
-      if (typeof was === 'function') was()
-      else this.tables.write(was)
+    for (const [rows, undo] of this.#undoers?.splice(0).reverse() ?? []) {
+      this.#undoFrom(rows)
+      undo()
     }
-    this.#was.length = 0
+    this.#undoFrom(0)
     this.#touched.clear()
+  }
+
+  #undoFrom(rows: number): void {
+    for (const was of this.#was.splice(rows).reverse()) this.tables.write(was)
   }
 
   #isFirstTouch({ kind, key }: Row): boolean {
@@ -73,7 +80,7 @@ export class Draft {
   changes(): readonly Change[] {
     const changes: Change[] = []
     for (const was of this.#was) {
-      if (typeof was === 'function' || !kinds[was.kind].isWatched) continue
+      if (!kinds[was.kind].isWatched) continue
       const change = changeOf(was, this.tables.read(was), this.version, this.atMs)
       if (change !== undefined) changes.push(change)
     }

@@ -18,11 +18,26 @@ export type RowKind = Row['kind']
 export type RowRef = Pick<Row, 'kind' | 'key'>
 
 /** A declaration as generic code sees it. A row's record always matches its kind, but TypeScript cannot infer that from the union. */
-export type AnyKind = KindOfRow<Row['key'], unknown> & { readonly kind: RowKind }
+export interface AnyKind extends Omit<KindOfRow<Row['key'], unknown>, 'isWatched' | 'isFlat' | 'events'> {
+  readonly kind: RowKind
+  readonly isWatched: boolean
+  readonly isFlat: boolean
+  readonly events: KindOfRow<Row['key'], unknown>['events']
+}
 
-/** In the order of a snapshot. */
+/** In the order of a snapshot. All entries have the same properties, which keeps reading them quick. */
 export const kindsInOrder: readonly AnyKind[] = Object.values(nouns)
-  .flatMap(({ kinds }) => Object.entries(kinds).map(([kind, declared]) => ({ ...declared, kind }) as AnyKind))
+  .flatMap(({ kinds }) => Object.entries(kinds) as [RowKind, KindOfRow<Row['key'], unknown>][])
+  .map(([kind, { code, key, form, backup, isWatched = false, isFlat = false, events }]) => ({
+    kind,
+    code,
+    key,
+    form,
+    backup,
+    isWatched,
+    isFlat,
+    events,
+  }))
   .sort((a, b) => a.code - b.code)
 
 export const kinds = Object.fromEntries(kindsInOrder.map((each) => [each.kind, each])) as Readonly<Record<RowKind, AnyKind>>
@@ -32,3 +47,5 @@ assert(
   'the codes of the kinds of row count up from 0',
 )
 assert(Object.keys(kinds).length === kindsInOrder.length, 'no two nouns declare the same kind of row')
+const members = Object.values(nouns).flatMap((each) => Object.keys(each.open().view))
+assert(new Set(members).size === members.length, 'no two nouns offer the same member of a view')

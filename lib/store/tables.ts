@@ -1,13 +1,12 @@
 /** The tables of all nouns. Only apply and restore change them, through `write`. Pure. */
 
-import { assert } from '../base/assert.js'
 import type { Table } from './noun.js'
 import * as nouns from './nouns/all-rows.js'
 import { kinds, kindsInOrder, type Readers, type Row, type RowKind, type RowRef } from './rows.js'
 
 interface Held {
   readonly table: Table<RowKind, Row['key'], unknown, Row>
-  readonly freeze: (record: unknown) => void
+  readonly isFlat: boolean
   writes: number
 }
 
@@ -18,14 +17,14 @@ export class Tables {
   /** Raft index of the last applied entry. Apply and restore set it. */
   version = 0
   readonly #held: Readonly<Record<RowKind, Held>>
+  readonly #getters: (() => unknown)[] = []
 
   constructor() {
     const held: [string, Held][] = []
     for (const { tables, view } of Object.values(nouns).map((each) => each.open())) {
-      for (const name of Object.keys(view)) assert(!(name in this), `only one noun offers ${name}`)
-      Object.defineProperties(this, Object.getOwnPropertyDescriptors(view))
+      for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(view))) this.#offer(name, member)
       for (const [kind, table] of Object.entries(tables))
-        held.push([kind, { table, freeze: kinds[kind as RowKind].isFlat ? Object.freeze : deepFreeze, writes: 0 }])
+        held.push([kind, { table, isFlat: kinds[kind as RowKind].isFlat, writes: 0 }])
     }
     this.#held = Object.fromEntries(held) as Record<RowKind, Held>
   }
@@ -36,7 +35,8 @@ export class Tables {
 
   write({ kind, key, record }: Row): void {
     const held = this.#held[kind]
-    held.freeze(record)
+    if (held.isFlat) Object.freeze(record)
+    else deepFreeze(record)
     held.table.put(key, record)
     held.writes++
   }
@@ -49,6 +49,21 @@ export class Tables {
   /** All rows as of this call, in a fixed order. Later changes do not affect the iteration. */
   rows(): Generator<Row> {
     return joined(kindsInOrder.map(({ kind }) => this.#held[kind].table.rows(kind)))
+  }
+
+  #offer(name: string, member: { readonly get?: () => unknown; readonly value?: unknown }): void {
+    if (member.get === undefined) {
+      Object.defineProperty(this, name, member)
+      return
+    }
+    // Getters go through the prototype. V8 keeps an object with getters of its own as a dictionary, which slows every read.
+    const at = this.#getters.push(member.get) - 1
+    if (name in this) return
+    Object.defineProperty(Tables.prototype, name, {
+      get(this: Tables) {
+        return this.#getters[at]?.()
+      },
+    })
   }
 }
 

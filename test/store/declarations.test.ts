@@ -6,20 +6,24 @@ import { operation } from '../../lib/store/operation.js'
 import { natural, optional, string } from '../../lib/wire/decode.js'
 
 const kinds = { note: kindOfRow({ code: 0, key: string, form: text, backup: 'dropped' }) }
-// @ts-expect-error no rule for backups
-kindOfRow({ code: 0, key: string, form: text })
-// @ts-expect-error no rule for a restore
-kindOfRow({ code: 0, key: string, form: text, backup: { save: (record) => record } })
-// @ts-expect-error no stored form
-kindOfRow({ code: 0, key: string, backup: 'dropped' })
-// @ts-expect-error no table
-noun({ kinds, open: () => ({ tables: {}, view: {} }) })
-// @ts-expect-error no level
-operation({ fields: { id: string } }, () => undefined)
-// @ts-expect-error no fields
-operation({ level: 5 }, () => undefined)
-// @ts-expect-error no apply
-operation({ level: 5, fields: { id: string } })
+
+/** Never called. */
+function _incomplete(): void {
+  // @ts-expect-error no rule for backups
+  kindOfRow({ code: 0, key: string, form: text })
+  // @ts-expect-error no rule for a restore
+  kindOfRow({ code: 0, key: string, form: text, backup: { save: (record) => record } })
+  // @ts-expect-error no stored form
+  kindOfRow({ code: 0, key: string, backup: 'dropped' })
+  // @ts-expect-error no table
+  noun({ kinds, open: () => ({ tables: {}, view: {} }) })
+  // @ts-expect-error no level
+  operation({ fields: { id: string } }, () => undefined)
+  // @ts-expect-error no fields
+  operation({ level: 5 }, () => undefined)
+  // @ts-expect-error no apply
+  operation({ level: 5, fields: { id: string } })
+}
 
 t.test('the fields of an operation are its codec', async (t) => {
   const { read } = operation({ level: 5, fields: { id: string, count: optional(natural) } }, () => undefined)
