@@ -58,12 +58,13 @@ export async function bundle(root) {
   const app = { format: 'iife', packages: 'bundle', external: ['classic-level'], minify: true, supported, logOverride }
   for (const [name, file] of Object.entries({ member: 'member.bundle', 'idle-peers': 'idle-peers.bundle', start: 'start' }))
     await build({ ...common(root), ...app, entryPoints: [`bench/overlay/${name}.ts`], outfile: join(members, `${file}.cjs`) })
-  // Chaos times a restart, which the hundreds of files in dist/lib/ would make much slower than that of the package.
-  const chaos = {
-    entryPoints: ['test/chaos/peer-process.ts'],
-    outfile: join(root, 'dist', 'test', 'chaos', 'peer-process.bundle.js'),
+  // Tests restart these often, and chaos times that. The hundreds of files in dist/lib/ would make it much slower than for the package.
+  const restarted = {
+    entryPoints: ['test/chaos/peer-process.ts', 'test/coordination/peer-process.ts'],
+    outdir: join(root, 'dist', 'test'),
+    entryNames: '[dir]/[name].bundle',
   }
-  await build({ ...common(root), ...chaos, plugins: [withoutComments, withValibot] })
+  await build({ ...common(root), ...restarted, plugins: [withoutComments, withValibot] })
   const types = join(out, 'types')
   const copied = new Set()
   for (const [name, source] of Object.entries(entries)) {

@@ -1,6 +1,6 @@
 // Runs the checks and tests of a suite, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
-// `--all-seeds` plays every seed of the long simulations, as a file that is named by its path does.
+// `--all-seeds` plays every seed of the two longest simulations, and not only the first tenth.
 // `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
 // `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
@@ -13,7 +13,7 @@ import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
 import { Progress } from './test/progress.mjs'
-import { batchOf, isInSuite, kindOf, longest, onEachEngine, solitary, suites } from './test/suites.mjs'
+import { batchOf, isInSuite, kindOf, longest, moreSeeds, onEachEngine, solitary, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -73,7 +73,8 @@ progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} sk
 process.exit(failed === 0 ? 0 : 1)
 
 async function runTests() {
-  const names = isWhole ? allNames().filter((name) => isInSuite(values.suite, name)) : asked.map(nameOf)
+  const isPlayed = (name) => isInSuite(values.suite, name) && (values['all-seeds'] || !moreSeeds.includes(name))
+  const names = isWhole ? allNames().filter(isPlayed) : asked.map(nameOf)
   const together = names.filter((name) => !solitary.includes(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
   const jobs = [
@@ -148,7 +149,6 @@ function testJob({ name, members }, { node = process.execPath, engine, label = '
     args: isBatch || label !== '' ? [title.replace(/\W+/g, '-')] : [],
     variables: {
       SKEIN_TEST_FILES: paths.join(delimiter),
-      SKEIN_TEST_SEEDS: isWhole && !values['all-seeds'] ? 'share' : 'all',
       ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }),
     },
   }

@@ -20,6 +20,11 @@ const waiting = [
   'overlay/transport/',
   'peer/membership/live-membership',
   'scripts/',
+  'raft/lease',
+  'raft/runner/raft-runner',
+  'raft/runner/snapshots/snapshots',
+  'raft/stalls',
+  'raft/wal/inspect',
   'system/',
   'tutorials/',
   'raft/autopilot/',
@@ -36,18 +41,13 @@ const impure = [
   'manager/damaged-database',
   'peer/app-events',
   'raft/hard-times',
-  'raft/lease',
   'raft/lost-state',
   'raft/membership-races',
   'raft/raft',
   'raft/runner/chaos',
   'raft/runner/elections/ticker',
   'raft/runner/metrics',
-  'raft/runner/raft-runner',
-  'raft/runner/snapshots/snapshots',
-  'raft/stalls',
   'raft/wal/fire',
-  'raft/wal/inspect',
   'raft/wal/real-disk',
   'storage/storage',
 ]
@@ -79,19 +79,44 @@ const simulations = [
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
   'system/shop-tutorial',
-  'system/images',
-  'system/builds',
-  'system/image-pins',
-  'system/container-host',
   'system/names-containers',
-  'cluster/founding',
+  'system/voting-app',
+  'system/packets',
+  'system/image-pins',
+  'system/docker-data',
+  'system/images',
+  'system/docker-containers',
+  'system/names-hosts',
+  'system/docker-networks',
+  'system/overlay-namespaces',
+  'system/container-host',
+  'system/docker-outages',
+  'system/dashboard',
+  'system/chaos',
+  'cluster/upgrade',
+  'cluster/coordination-chaos',
+  'cluster/rollouts',
+  'cluster/deployments',
+  'cluster/stack-scripts',
+  'cluster/renewal',
   'cluster/security',
+  'cluster/scripts',
+  'cluster/lost-state',
+  'cluster/in-memory',
   'cluster/network-faults',
+  'cluster/ports',
   'cluster/demo',
-  'cluster/suspended',
-  'cluster/nat',
   'cluster/roles',
-  'sim/raft',
+  'cluster/suspended',
+  'cli/*',
+  'drill/simulated/seeds-2',
+  'drill/simulated/seeds-3',
+  'drill/simulated/seeds-4',
+  'drill/simulated/seeds-5',
+  'sim/raft-more-seeds',
+  'drill/simulated/seeds-1',
+  'dispatcher/leader-change',
+  'drill/simulated',
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
@@ -105,6 +130,9 @@ export const onEachEngine = [
 
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
 export const solitary = ['drill/drill']
+
+/** The later seeds of the two longest simulations. They alone would take half of the time of `npm test`, so they need `--all-seeds`. */
+export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
 
 export const suites = ['main', 'quick', ...Object.keys(separate)]
 

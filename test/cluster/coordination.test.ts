@@ -1,5 +1,6 @@
 // Locks, duties and schedules through the public API, over real links and disks.
 
+import '../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

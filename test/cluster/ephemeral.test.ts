@@ -4,6 +4,8 @@ import { createPeer } from '../../lib/index.js'
 import { Laptop } from './laptop.js'
 import { eventually, freePorts, quick, startPeer } from './support.js'
 
+t.jobs = 2
+
 const command = ['sh', '-c', 'exec sleep 1000']
 
 t.test('a killed ephemeral worker is replaced at once by a new worker of the same name', { timeout: 180_000 }, async (t) => {

@@ -12,6 +12,7 @@ import { makeKeyPair, parseJoinString } from '../../lib/security/index.js'
 import { eventually, freePorts, freshDir, quick, startPeer } from './support.js'
 
 t.setTimeout(240_000)
+t.jobs = 2
 
 function joinString(ports: readonly number[], token = makeFoundingToken()): string {
   return `skein://${token}@${ports.map((port) => `127.0.0.1:${port}`).join(',')}`

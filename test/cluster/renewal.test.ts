@@ -70,7 +70,8 @@ async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
   return last
 }
 
-t.test(
+// Alone, because an election would fail it.
+await t.test(
   'certificates are renewed between 50 and 80 % of their lifetime without losing a link or a node',
   { timeout: 180_000 },
   async (t) => {
@@ -130,6 +131,8 @@ t.test(
     t.equal((await second.nodes.list()).items.length, 5)
   },
 )
+
+t.jobs = 2
 
 t.test(
   'a cluster that was off until all certificates expired recovers when its managers start',

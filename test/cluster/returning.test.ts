@@ -5,6 +5,8 @@ import t from 'tap'
 import { connect, createPeer, type Peer, type PeerOptions } from '../../lib/index.js'
 import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
+t.jobs = 3
+
 /** The URL that the CLI reads from the directory. */
 function controlUrl(dir: string): string {
   return (JSON.parse(readFileSync(join(dir, 'control.json'), 'utf8')) as { readonly url: string }).url

@@ -2,6 +2,8 @@ import t from 'tap'
 import { inlineDriver, type Peer } from '../../lib/index.js'
 import { eventually, startPeer } from './support.js'
 
+t.jobs = 3
+
 /** A driver whose functions keep running for `stopMs` after the stop signal. */
 function slowToStop(running: Set<string>, stopMs: number) {
   return inlineDriver({

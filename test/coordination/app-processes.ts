@@ -60,7 +60,7 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   readonly #program: URL
   readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
 
-  constructor(program = new URL('./peer-process.js', import.meta.url)) {
+  constructor(program = new URL('./peer-process.bundle.js', import.meta.url)) {
     this.#program = program
   }
 

@@ -188,13 +188,12 @@ function misread(start: MemoryStorageStart, index: number, place: number): Memor
   return { ...kept, entries }
 }
 
-function runWith(
+/** Describes the first seed whose run breaks a claim. Empty if none does. */
+function firstNoticed(
   present: readonly Ingredient[],
   { hooks, adjust, runs = { seeds: SEEDS, eventsMax: EVENTS } }: Lie,
-): { readonly noticed: number; readonly words: string } {
+): string {
   const without = ingredients.filter((ingredient) => !present.includes(ingredient))
-  let noticed = 0
-  let words = ''
   for (let seed = 1; seed <= runs.seeds; seed++) {
     const verdict = simulate({
       seed,
@@ -203,19 +202,16 @@ function runWith(
       ...(hooks === undefined ? {} : { hooks }),
       ...(adjust === undefined ? {} : { adjust }),
     })
-    if (verdict.outcome === 'held') continue
-    if (noticed++ === 0) words = `seed ${seed} step ${verdict.step} ${verdict.check}: ${verdict.message}`
+    if (verdict.outcome !== 'held') return `seed ${seed} step ${verdict.step} ${verdict.check}: ${verdict.message}`
   }
-  return { noticed, words }
+  return ''
 }
 
 for (const lie of lies) {
   t.test(`${lie.name} is caught only with '${lie.needs}'`, (t) => {
-    const found = runWith([...lie.among, lie.needs], lie)
-    t.ok(found.noticed > 0, `${found.noticed} seeds`)
-    t.comment(found.words)
-    const { words } = runWith(lie.among, lie)
-    t.equal(words, '', 'without that kind of fault nobody notices')
+    const found = firstNoticed([...lie.among, lie.needs], lie)
+    t.not(found, '', found)
+    t.equal(firstNoticed(lie.among, lie), '', 'without that kind of fault nobody notices')
     t.end()
   })
 }
@@ -224,8 +220,7 @@ t.test('correct nodes pass the runs that the injected bugs fail', (t) => {
   for (const { hooks, ...honest } of lies) {
     const { needs, among } = honest
     t.ok(hooks, 'there is an injected bug to omit')
-    const { words } = runWith([...among, needs], honest)
-    t.equal(words, '', needs)
+    t.equal(firstNoticed([...among, needs], honest), '', needs)
   }
   t.end()
 })

@@ -43,9 +43,10 @@ export function runAll(runs: Iterable<SimOptions>): Tally {
 const LONG_EVERY = 8
 const SHORT_EVENTS = 500
 
-/** Every second seed, so that two processes share them: `part` is 0 or 1. */
-export function* seedsOfPart(part: 0 | 1): Generator<SimOptions> {
-  for (let seed = firstSeed + part; seed < firstSeed + seedsTotal; seed += 2) {
+/** The seeds between two percentages of the total, so that several processes share them. */
+export function* seedsBetween(fromPercent: number, toPercent: number): Generator<SimOptions> {
+  const seedAt = (percent: number): number => firstSeed + Math.ceil((seedsTotal * percent) / 100)
+  for (let seed = seedAt(fromPercent); seed < seedAt(toPercent); seed++) {
     yield (seed >> 1) % LONG_EVERY === 0 ? { seed } : { seed, eventsMax: SHORT_EVENTS }
   }
 }

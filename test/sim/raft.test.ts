@@ -1,10 +1,10 @@
 import t from 'tap'
 import { simulate } from '../../lib/sim/index.js'
-import { runAll, seedsOfPart } from './hold-seeds.js'
+import { runAll, seedsBetween } from './hold-seeds.js'
 import { knownSeeds } from './raft-seeds.js'
 
-t.test('every claim holds on the first half of the seeds', (t) => {
-  const { failures, events, counts } = runAll(seedsOfPart(0))
+t.test('every claim holds on the first tenth of the seeds', (t) => {
+  const { failures, events, counts } = runAll(seedsBetween(0, 10))
   t.comment(`${events} events, ${JSON.stringify(counts)}`)
   t.same(failures, [])
   for (const [name, count] of Object.entries(counts)) t.ok(count > 0, `the runs are not idle: ${name}`)

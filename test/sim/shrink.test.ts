@@ -7,10 +7,9 @@ t.test('a shrunk run breaks the same claim with fewer ingredients', (t) => {
     createCore: (config: ConstructorParameters<typeof RawNode>[0]) => new RawNode({ ...config, electionsAsInEtcd: true }),
   }
   const options = { eventsMax: 800, hooks }
-  const failed = Array.from({ length: 200 }, (_, at) => simulate({ ...options, seed: at + 1 })).find(
-    (verdict) => verdict.outcome === 'violated',
-  )
-  if (failed?.outcome !== 'violated') throw new Error('no seed failed')
+  let failed = simulate({ ...options, seed: 1 })
+  for (let seed = 2; seed <= 200 && failed.outcome !== 'violated'; seed++) failed = simulate({ ...options, seed })
+  if (failed.outcome !== 'violated') throw new Error('no seed failed')
   const shorter = shrink(failed, options)
   const again = simulate({ ...options, ...shorter })
   t.match(again, { outcome: 'violated', check: failed.check, step: shorter.step })

@@ -1,4 +1,5 @@
 /** The command line deploys Compose files to a real peer with a real engine. */
+import '../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,5 @@
 /** The shipped unit files, on a host with an engine. */
+import '../support/short-watch.js'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,5 @@
 /** A manager without an engine, two workers with engines, and a private registry. */
+import '../support/short-watch.js'
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

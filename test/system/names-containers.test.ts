@@ -218,7 +218,7 @@ t.test('no rule outlasts its network', long, async (t) => {
 })
 
 t.test('the voting app works through each node, with every call crossing to another node', long, async (t) => {
-  // The sources are mounted, because test/examples/voting-app covers the build.
+  // The sources are mounted, because voting-app.test.ts covers the build.
   const mounted = { image: 'busybox', volumes: [...nodeVolumes(), `${cwd}:/app:ro`], stop_signal: 'SIGKILL' }
   const nodes = { vote: 'a', queue: 'b', worker: 'c', db: 'a', result: 'b' }
   const services = Object.fromEntries(

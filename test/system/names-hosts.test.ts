@@ -1,4 +1,5 @@
 /** Names on a host as distributions set it up: with systemd-resolved, `ndots`, and a firewall of its own. */
+import '../support/short-watch.js'
 import { execFileSync, execSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-/** The test of a range of seeds. CI's seeds are spread over two files, so that each file ends well within its time limit. */
+/** The test of a range of seeds. CI's seeds are spread over several files, so that each file ends well within its time limit. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'

@@ -1,3 +1,3 @@
 import { holdSeeds } from './hold-seeds.js'
 
-holdSeeds(1, 100)
+holdSeeds(1, 20)

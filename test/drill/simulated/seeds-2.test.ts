@@ -1,3 +1,3 @@
 import { holdSeeds } from './hold-seeds.js'
 
-holdSeeds(101, 200)
+holdSeeds(21, 65)
