@@ -114,7 +114,8 @@ t.test('without another task, streams are closed, requests finish, and silent co
 
 t.test('a transfer on a TCP port keeps its time, also when its service is removed', async (t) => {
   const ways = await serve('busy')
-  const [upload, stream] = [send(ways.tcp(far), 'POST', '/upload'), await upgrade(ways.far)]
+  const stream = await upgrade(ways.far)
+  const upload = send(ways.tcp(far), 'POST', '/upload')
   const beat = setInterval(() => upload.write('.'), 50)
   t.teardown(() => clearInterval(beat))
   const [response] = await once(upload, 'response')
