@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { isContainer } from '../model/driver-abilities.js'
 import type { ServiceSpec } from '../model/service.js'
 import { OverBudget } from './budget.js'
 import type { StackBuild } from './build-settings.js'
@@ -150,7 +151,7 @@ function defaultName(source: SourceMap | undefined, { variables, dir }: StackCon
 
 function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
-  const ofContainers = new Set(services.flatMap(({ task }) => (task.image === undefined ? [] : (task.networks ?? []))))
+  const ofContainers = new Set(services.flatMap(({ task }) => (isContainer(task) ? (task.networks ?? []) : [])))
   const implicit = stackDefaultNetwork(stack)
   // Two names in the file may stand for one network.
   const byName = new Map<string, StackNetwork | undefined>([[implicit.name, implicit]])

@@ -6,7 +6,7 @@ import { checkMounts } from './check-mounts.js'
 import { checkOrder } from './check-order.js'
 import { refuseContradictoryRollout } from './check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
-import { abilitiesOf, driverOf } from './driver-abilities.js'
+import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import { secretsOfRoutes } from './http-route.js'
 import { defaultNetwork, type NetworkRef } from './network.js'
 import type { FileAccess, PayloadKind, PayloadRef } from './payload.js'
@@ -70,7 +70,7 @@ function checkSpec(value: unknown): ServiceSpec {
   const spec = plain as ServiceSpec
   checkMode(spec)
   checkOrder(spec)
-  check(optional(spec.task.image === undefined ? labelsSchema : proxyLabelsSchema), spec.labels, 'labels')
+  check(optional(isContainer(spec.task) ? proxyLabelsSchema : labelsSchema), spec.labels, 'labels')
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
   checkMounts(spec.task)
@@ -81,7 +81,7 @@ function checkSpec(value: unknown): ServiceSpec {
 function checkSecretTargets({ task }: ServiceSpec): void {
   for (const [index, use] of (task.secrets ?? []).entries()) {
     if (typeof use === 'string' || use.target === undefined) continue
-    const schema = task.image === undefined ? fileName : filePath
+    const schema = isContainer(task) ? filePath : fileName
     check(schema, use.target, `task.secrets[${index}].target`)
   }
 }
@@ -116,7 +116,7 @@ function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['t
     driver: driverOf(task),
     ...(localImage && localImage.name === task.image && { localImage }),
     ...(mounts.length > 0 && { mounts }),
-    ...(task.image !== undefined && task.stopSignal === undefined && { usesImageStopSignal: true }),
+    ...(isContainer(task) && task.stopSignal === undefined && { usesImageStopSignal: true }),
     reserve: { cpuNanos: cpuNanosOf(reservedCpus), ...reserve },
     limit: { cpuNanos: cpus === undefined ? undefined : cpuNanosOf(cpus), ...limit },
     secrets: payloadRefs('secret', secrets.map(useOf), idOf),

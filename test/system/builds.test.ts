@@ -128,7 +128,8 @@ t.test('a private base image builds, and builds again while its registry is away
 })
 
 t.test('a stack that is given as text is built from the files that come with it', async (t) => {
-  const text = 'services: {web: {build: web, network_mode: none, command: sleep 600, stop_grace_period: 0s}}'
+  const text =
+    'services: {web: {build: web, x-skein-driver: docker, network_mode: none, command: sleep 600, stop_grace_period: 0s}}'
   const files = { 'web/Dockerfile': 'FROM base:1\nCOPY . /in', 'web/d/ä.sh': '#!/bin/sh\necho enclosed', other: '' }
   const { converged } = await peer.stacks.deploy({ name: 'text', text, files })
   t.ok(converged)

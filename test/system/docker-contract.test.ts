@@ -1,7 +1,8 @@
 import t from 'tap'
 import { dockerDriver } from '../../lib/drivers/index.js'
+import { createPeer } from '../../lib/index.js'
 import { testDriver } from '../../lib/testing/index.js'
-import { enterLab } from '../support/engine.js'
+import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()
 const engine = await lab.startEngine()
@@ -30,3 +31,13 @@ await testDriver(t, {
 })
 
 t.strictSame(await engine.leftovers(), [], 'nothing is left on the engine')
+
+t.test('under another name, the driver keeps its images and its volumes', { timeout: 240_000 }, async (t) => {
+  await using peer = await createPeer({ name: 'one', drivers: [{ ...dockerDriver({ socket: engine.socket }), name: 'other' }] })
+  await eventually('its abilities are recorded', async () => (await peer.nodes.get('one')).description?.driverAbilities)
+  const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
+  const task = { driver: 'other', image: 'busybox', command: ['sleep', '600'], mounts, stopGraceMs: 0 }
+  await peer.services.create({ name: 'db', task, update: { monitorMs: 100 } }, { wait: true, deadlineMs: 120_000 })
+  t.match((await peer.services.get('db')).spec.task.localImage, { ids: { one: /^sha256:/ } })
+  t.match(await peer.volumes.get('data'), { nodeName: 'one', copies: [{ driver: 'local' }] })
+})

@@ -6,6 +6,7 @@ import { memory } from '../../base/size-text.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Task } from '../../contract/tasks.js'
 import type { UnitStats } from '../../drivers/driver.js'
+import { isContainer } from '../../model/driver-abilities.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -37,7 +38,7 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
 async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
   const { world, signal } = session
   const cluster = await session.cluster()
-  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await isContainer(session, cluster, ref)))
+  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await runsContainers(session, cluster, ref)))
   const input = flags.interactive || (hasTerminal && world.isTyped) ? world.openInput?.(hasTerminal ? 'raw' : 'plain') : undefined
   try {
     return (await cluster.tasks.exec(ref, command, {
@@ -54,9 +55,9 @@ async function exec(session: Session, ref: string, command: readonly string[], f
   }
 }
 
-async function isContainer(session: Session, { services }: Cluster, ref: string): Promise<boolean> {
+async function runsContainers(session: Session, { services }: Cluster, ref: string): Promise<boolean> {
   // Names and ids of tasks begin with those of their service.
-  return (await services.get(ref.split('.')[0] as string, session.call)).spec.task.image !== undefined
+  return isContainer((await services.get(ref.split('.')[0] as string, session.call)).spec.task)
 }
 
 const columns: readonly Column<Row>[] = [

@@ -1,6 +1,7 @@
 /** Applies the changes requested by flags to a spec. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
+import { isContainer } from '../../model/driver-abilities.js'
 import { modeName } from '../../model/mode.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { forProcess } from './payload-flag.js'
@@ -21,7 +22,7 @@ export type Change =
 export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): ServiceSpec {
   const inOrder = [...changes].sort((a, b) => Number(b.type === 'remove') - Number(a.type === 'remove'))
   const changed = inOrder.reduce<ServiceSpec>(applyChange, spec)
-  return changed.task.image === undefined ? asProcess(changed) : asContainer(changed)
+  return isContainer(changed.task) ? asContainer(changed) : asProcess(changed)
 }
 
 /** The items to remove that the spec does not have, such as `env A`. They are most likely typos. */

@@ -7,6 +7,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
+import { isContainer } from '../../model/driver-abilities.js'
 import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
@@ -266,7 +267,7 @@ function refuseUntriedSuccessor(services: readonly Service[], pruned: readonly S
 
 /** A process gets SKEIN_SVC_ variables only for services that exist. A new service waits for new dependencies by itself. */
 function serversFirst(specs: readonly ServiceSpec[], { create, update }: PreparedDeploy['services']): readonly ServiceSpec[] {
-  if (specs.every(({ task }) => task.image !== undefined)) return specs
+  if (specs.every(({ task }) => isContainer(task))) return specs
   const updated = new Set(update.map(({ spec }) => spec.name))
   const first = create.filter(
     ({ ports, dependsOn }) =>
