@@ -272,7 +272,8 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
   const specOf = (command: readonly string[]): Assigned['spec'] => assigned(suite, command).spec
   t.equal(driver.abilities?.filter((word) => !driverAbilities.includes(word)).join(), '', 'it declares no unknown ability')
-  t.equal(driver.recover !== undefined, can('recover'), 'recover: declared if the driver has this method')
+  // A driver whose tasks end with their peer may have the method too, to clean up after them.
+  if (can('recover')) t.ok(driver.recover, 'recover: the driver has this method')
   const spec = specOf(commands.sleep)
   t.equal(spec.image !== undefined, can('images'), "images: declared if the suite's `spec` gives its tasks an image")
   if (can('networks')) t.ok(can('images'), 'networks: only containers join them, so it declares images too')
