@@ -15,6 +15,7 @@ export interface CommandHead {
   /** The requester as events name it: a node id, or a client's role and host. Needs level 3. */
   readonly who?: string
 }
+
 export interface TaskObservation {
   readonly task: number
   readonly state: TaskState
