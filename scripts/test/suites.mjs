@@ -33,6 +33,9 @@ const waiting = [
 /** The short files of each of these folders share a process, as the pure files of every folder do. */
 const batched = ['cli/', 'drivers/docker/', 'overlay/datagram/']
 
+/** These files share a process, and so an engine. The others stop, fill or configure theirs, or need several. */
+const onOneEngine = ['system/compose', 'system/docker-contract', 'system/docker-health', 'system/http-containers']
+
 /** Files that compute, but use real disks, timers, processes or the repository. */
 const impure = [
   'architecture',
@@ -82,6 +85,7 @@ export const longest = [
   'system/names-containers',
   'system/voting-app',
   'system/packets',
+  'system/one-engine',
   'system/image-pins',
   'system/docker-data',
   'system/images',
@@ -144,6 +148,7 @@ export function isInSuite(suite, name) {
 
 /** The name of the process that runs this file. Loading tap and lib/ costs a second, which is more than most files take. */
 export function batchOf(name) {
+  if (onOneEngine.includes(name)) return 'system/one-engine'
   const folder = batched.find((start) => name.startsWith(start))
   if (folder !== undefined) return `${folder}*`
   return isInSuite('quick', name) && name.includes('/') ? `${name.split('/')[0]}/*` : name

@@ -21,11 +21,16 @@ import { isolate, labAddress, labObstacle } from './lab.js'
 /** An engine runs several short Go programs for each container. These settings save a quarter of their processor time. */
 export const frugalGo = { GOGC: 'off', GOMEMLIMIT: '200MiB', GOMAXPROCS: '1' }
 
+let entered: Lab | undefined
+
 /** Call this first in a test file. The rest of the file runs in a lab, or is skipped with the reason. */
 export async function enterLab({ isMeasuring = false } = {}): Promise<Lab> {
   const obstacle = labObstacle()
   if (!isMeasuring) Object.assign(process.env, frugalGo)
-  if (obstacle === undefined) return new Lab(isolate())
+  if (obstacle === undefined) {
+    entered ??= new Lab(isolate())
+    return entered
+  }
   console.log(`TAP version 14\nok 1 - tests with a Docker engine # SKIP ${obstacle}\n1..1`)
   process.exit(0)
 }
@@ -56,6 +61,7 @@ export class Lab {
   readonly #name: string
   #machines = 0
   #registries = 0
+  #shared: Promise<TestEngine> | undefined
 
   constructor(name: string) {
     this.#name = name
@@ -70,6 +76,15 @@ export class Lab {
   /** An engine whose containers the test's own process can reach. Further engines need machines of their own. */
   startEngine(options?: EngineOptions): Promise<TestEngine> {
     return this.here.startEngine(options)
+  }
+
+  /** One engine with busybox for the files that scripts/test/suites.mjs runs in one process. Each must leave it empty. */
+  sharedEngine(): Promise<TestEngine> {
+    this.#shared ??= this.startEngine().then(async (engine) => {
+      await engine.importBusybox()
+      return engine
+    })
+    return this.#shared
   }
 
   /** A network namespace on the lab's bridge, with the address 10.99.0.N. */

@@ -10,8 +10,7 @@ import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const engine = await lab.sharedEngine()
 const peer = await createPeer({
   dir: lab.dir(),
   listen: '127.0.0.1:0',

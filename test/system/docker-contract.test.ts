@@ -5,8 +5,7 @@ import { testDriver } from '../../lib/testing/index.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const engine = await lab.sharedEngine()
 const dir = lab.dir()
 const sh = (script: string): string[] => ['busybox', 'sh', '-c', script]
 

@@ -6,7 +6,7 @@ import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
-const engine = await lab.startEngine()
+const engine = await lab.sharedEngine()
 const image = 'checked:latest'
 await engine.importBusybox(image, { changes: ['HEALTHCHECK --interval=100ms --retries=2 CMD mkdir /passed-once'] })
 const peer = await startPeer(t, { dir: lab.dir(), drivers: [dockerDriver({ socket: engine.socket })] })

@@ -24,8 +24,7 @@ services:
 `
 
 t.test('a stack with Traefik labels answers on port 80, and why looks into its container', async (t) => {
-  const engine = await lab.startEngine()
-  await engine.importBusybox()
+  const engine = await lab.sharedEngine()
   const root = t.testdir({ 'stack.yml': stack })
   const dir = join(root, 'peer')
   const peer = await createPeer({
