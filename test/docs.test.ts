@@ -131,7 +131,7 @@ function anchorsOf(text: string): string[] {
 
 t.test('every link leads to an existing file and heading', async (t) => {
   for (const from of documents) {
-    for (const [link, file, anchor] of read(from).matchAll(/\]\((?!http)([^)#]*)(?:#([^)]+))?\)/g)) {
+    for (const [link, file, anchor] of read(from).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)) {
       const target = file ? join(dirname(from), file) : from
       const found = existsSync(join(root, target)) && (anchor === undefined || anchorsOf(read(target)).includes(anchor))
       t.ok(found, `${from}: ${link}`)
