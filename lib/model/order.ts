@@ -5,7 +5,7 @@ export const dependencyConditions = ['service_started', 'service_healthy', 'serv
 export interface Dependency {
   /** The other service's name. */
   readonly service: string
-  /** As in Compose. Default 'service_started'. */
+  /** What the other service must have reached, as in Compose. Default 'service_started'. */
   readonly condition?: (typeof dependencyConditions)[number]
   /** With false, a dependency that is missing or has failed is ignored. Default true. */
   readonly required?: boolean

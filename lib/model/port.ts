@@ -13,13 +13,13 @@ export interface Port {
   readonly target?: number
   /** The port on which nodes listen. Left out: a free one from 30000 up where there is a `target`, else none. 0: a free one. */
   readonly published?: number
-  /** Default 'tcp'. */
+  /** The transport protocol. Default 'tcp'. */
   readonly protocol?: Protocol
   /** `ingress` (default): the peer listens and passes connections to tasks. `host`: the port belongs to one task of the node. */
   readonly mode?: 'ingress' | 'host'
   /** The local address on which nodes listen. Default: all. */
   readonly address?: string
-  /** Default 'least-busy'. */
+  /** How a task is chosen for a connection. 'source' keeps each client address on one task. Default 'least-busy'. */
   readonly balance?: Balance
 }
 

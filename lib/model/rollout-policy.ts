@@ -8,21 +8,30 @@ export interface UpdatePolicy {
   readonly parallelism?: number
   /** Milliseconds that a new task runs before the next slot is replaced. Default 0. */
   readonly delayMs?: number
-  /** Default: 'start-first' if the cluster gives the task its ports and the task has no volume of its own. */
+  /**
+   * Whether the new task starts before the old task stops. Default: 'start-first' if the cluster gives the task its ports and
+   * the task has no volume of its own; a rollback follows the restored version's `update`.
+   */
   readonly order?: UpdateOrder
-  /** Default 'rollback': the whole service returns to its last good version. */
+  /** What follows a failure. With 'rollback', the whole service returns to its last good version. Default 'rollback'. */
   readonly onFailure?: 'rollback' | 'pause' | 'continue'
-  /** Milliseconds that a new task must run before its slot is done. Default 5,000. */
+  /**
+   * Milliseconds that a new task must run before its slot is done. Default: 5,000; a rollback follows the restored version's
+   * `update`.
+   */
   readonly monitorMs?: number
   /** The part of all slots that may fail before `onFailure` applies, from 0 (default) to 1. */
   readonly maxFailureRatio?: number
-  /** Milliseconds in which a started task must get healthy. Default 60,000, or as long as its health check allows. */
+  /**
+   * Milliseconds in which a started task must get healthy. Default: 60,000, or as long as its health check allows; a rollback
+   * follows the restored version's `update`.
+   */
   readonly progressDeadlineMs?: number
 }
 
 /** `order`, `monitorMs` and `progressDeadlineMs` default to the update policy of the version that is restored. */
 export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure'> {
-  /** Default 'pause'. A rollback never rolls back. */
+  /** What follows a failure. A rollback never rolls back. Default 'pause'. */
   readonly onFailure?: 'pause' | 'continue'
 }
 

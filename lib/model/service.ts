@@ -99,11 +99,11 @@ export interface Placement {
 }
 
 export interface RestartPolicy {
-  /** Default 'any'. */
+  /** Which ends of a task lead to a replacement. A job's task that has succeeded is never replaced. Default 'any'. */
   readonly when?: 'any' | 'on-failure' | 'none'
   /** Milliseconds before the replacement may start. Default 5,000. */
   readonly delayMs?: number
-  /** Restarts per slot and spec version, up to 1,000; 0: no bound (default). */
+  /** Restarts per slot and spec version, up to 1,000; 0: no bound. Default: 0, and 3 for a job without `windowMs`. */
   readonly attemptsMax?: number
   /** Only restarts within this many milliseconds count against `attemptsMax`; 0: all (default). */
   readonly windowMs?: number
@@ -116,7 +116,10 @@ export interface ServiceSpec {
   readonly labels?: Readonly<Record<string, string>>
   /** What each task of the service runs. */
   readonly task: TaskTemplate
-  /** Default: one replica. A service cannot change from one kind of mode to another. */
+  /**
+   * How many tasks run, and whether they run for good or as a job. Default: one replica. A service cannot change from one kind
+   * of mode to another.
+   */
   readonly mode?: ServiceMode
   /** Services that must be ready before the tasks of a new version start. At most 64. */
   readonly dependsOn?: readonly (string | Dependency)[]

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec } from './service.js'
-import type { TaskChange, Facts } from './spec-field.js'
+import type { Facts, TaskChange } from './spec-field.js'
 import { specFields } from './spec-fields.js'
 
 type Comparison = (a: unknown, b: unknown) => boolean

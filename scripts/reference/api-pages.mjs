@@ -114,7 +114,8 @@ function described(name, place, declaration, { from, examples }) {
 
 function noteOf({ name, text }, from) {
   const words = name === 'param' ? text.replace(/^\w+/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
-  return `${tagTitles[name]} ${prose(words, from)}`
+  const continued = name === 'throws' ? words.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : words
+  return `${tagTitles[name]} ${prose(continued, from)}`
 }
 
 /** A row for the member, and rows for the members of an object type that it declares in place, if they have comments. */
@@ -157,7 +158,7 @@ function signatureOf(declaration) {
   return plain(text)
     .replace(indent, '')
     .replace(/^( {4})+/gm, (spaces) => spaces.slice(spaces.length / 2))
-    .replace(/;$/gm, '')
+    .replace(/;$|^ (?=\|)/gm, '')
 }
 
 function plain(text) {

@@ -1,9 +1,17 @@
-// The page of a spec's fields. Types and meanings come from `ServiceSpec`.
+// The page of a spec's fields. Types and meanings come from `ServiceSpec`; defaults, levels and effects from the model's table.
 import { inspect } from 'node:util'
 import ts from 'typescript'
 
+import { specFields } from '../../dist/lib/model/spec-fields.js'
 import { generatedNote, pageOf, prose, table } from './markdown.mjs'
 import { commentOf, isOurs } from './program.mjs'
+
+const changes = {
+  replace: ['replaces tasks', 'A [rollout](../guides/rollouts.md) replaces the tasks.'],
+  version: ['new version', 'The service gets a new version. Running tasks stay, unless they no longer fit the placement.'],
+  ports: ['by ports', 'Tasks are replaced only if the ports on which they themselves listen change.'],
+  keep: ['keeps tasks', 'No task is replaced.'],
+}
 
 const defaultSentence = /(?:^|(?<=\. ))Default:? (.*?)\.(?: |$)/
 
@@ -14,8 +22,10 @@ export function specPage(program, items, complain) {
     '# The fields of a spec',
     generatedNote,
     'A `ServiceSpec` says what should run. `services.create` takes one, and each service of a [stack file](compose-keys.md) becomes one.',
-    'In the tables, `[]` stands for the items of a list.',
-    sectionsOf('', [checker.getDeclaredTypeOfSymbol(symbol)], {}, { checker, complain }),
+    'In the tables, `[]` stands for the items of a list. A field needs the [level](../guides/upgrade.md#the-level) in its row; ' +
+      'a new cluster has the highest level. The last column says what a change of the field does:',
+    table(['a change', 'effect'], Object.values(changes)),
+    sectionsOf('', [checker.getDeclaredTypeOfSymbol(symbol)], { fields: specFields, level: 1 }, { checker, complain }),
   ])
 }
 
@@ -43,12 +53,19 @@ function sectionsOf(path, types, parent, context) {
     const typeText = [...new Set(variantTypes.map((type) => textOf(checker, type)))].join(' | ')
     const isList = variantTypes.some((type) => checker.isArrayType(type))
     return {
-      cells: [`\`${fullName}\``, `\`${typeText}\``, fallback, prose(rest, 'spec.md')],
+      cells: [
+        `\`${fullName}\``,
+        `\`${typeText}\``,
+        fallback,
+        prose(rest, 'spec.md'),
+        String(row.level),
+        changes[row.change]?.[0] ?? 'see its fields',
+      ],
       below: sectionsOf(isList ? `${fullName}[]` : fullName, variantTypes, row, context),
     }
   })
   if (fields.length === 0) return []
-  const head = ['field', 'type', 'default', 'meaning']
+  const head = ['field', 'type', 'default', 'meaning', 'level', 'a change']
   return [
     `## ${path || 'The service'}`,
     table(
