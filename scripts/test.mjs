@@ -13,7 +13,7 @@ import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
 import { Progress } from './test/progress.mjs'
-import { batchOf, isInSuite, kindOf, longest, moreSeeds, onEachEngine, solitary, suites } from './test/suites.mjs'
+import { batchOf, crowded, isInSuite, kindOf, longest, moreSeeds, onEachEngine, solitary, suites } from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -78,7 +78,7 @@ async function runTests() {
   const together = names.filter((name) => !solitary.includes(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
   const jobs = [
-    ...checks.map((each) => ({ name: each[0], kind: 'computes', run: () => check(...each) })),
+    ...checks.map((each) => ({ name: each[0], kind: 'computes', lanes: 1, run: () => check(...each) })),
     ...batches(together).map((batch) => testJob(batch)),
     ...batches(again).map((batch) => testJob(batch, { engine: otherEngine, label: 'second engine: ' })),
   ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
@@ -143,9 +143,12 @@ function batches(names) {
 function testJob({ name, members }, { node = process.execPath, engine, label = '', limitMs } = {}) {
   const paths = members.map((each) => join(tests, `${each}.test.js`))
   const title = `${label}${name}`
+  const kind = kindOf(members[0])
   const isBatch = members.length > 1
   const options = {
     limitMs,
+    // Simulations make much garbage that dies young.
+    flags: kind === 'computes' ? ['--min-semi-space-size=16'] : [],
     args: isBatch || label !== '' ? [title.replace(/\W+/g, '-')] : [],
     variables: {
       SKEIN_TEST_FILES: paths.join(delimiter),
@@ -162,7 +165,7 @@ function testJob({ name, members }, { node = process.execPath, engine, label = '
     if (values.times) progress.say(`${title}: ${progress.seconds.get(title)} s`)
     if (failed > 0) progress.say(`\n${words}`)
   }
-  return { name, kind: kindOf(members[0]), run }
+  return { name, kind, lanes: crowded.includes(name) ? 2 : 1, run }
 }
 
 /** Takes the path of a compiled file or of its source. */

@@ -2,7 +2,7 @@
 
 /**
  * Jobs of each kind begin in the order given. The fewer jobs wait, the more compute, up to one for each processor.
- * @param jobs `{ kind: 'computes' | 'waits', run }`, where `run` resolves when the job is done and never rejects
+ * @param jobs `{ kind: 'computes' | 'waits', lanes, run }`. A job counts as `lanes` jobs. `run` resolves when it is done and never rejects.
  * @param limits `{ processors, waitingMax }`
  * @param signal Once it aborts no other job begins.
  */
@@ -21,10 +21,10 @@ export function runInLanes(jobs, { processors, waitingMax }, signal) {
       }
       if (running.computes + running.waits === 0) resolve()
     }
-    const begin = async ({ kind, run }) => {
-      running[kind]++
+    const begin = async ({ kind, lanes, run }) => {
+      running[kind] += lanes
       await run()
-      running[kind]--
+      running[kind] -= lanes
       fill()
     }
     fill()

@@ -30,8 +30,8 @@ const waiting = [
   'raft/autopilot/',
 ]
 
-/** The short files of each of these folders share a process, as the pure files of every folder do. */
-const batched = ['cli/', 'drivers/docker/', 'overlay/datagram/']
+/** The files of each of these folders share a process, as the pure files of every folder do. */
+const batched = ['cli/', 'drivers/docker/', 'overlay/datagram/', 'overlay/gossip/', 'overlay/swim/', 'peer/discovery/']
 
 /** These files share a process, and so an engine. The others stop, fill or configure theirs, or need several. */
 const onOneEngine = ['system/compose', 'system/docker-contract', 'system/docker-health', 'system/http-containers']
@@ -119,8 +119,23 @@ export const longest = [
   'drill/simulated/seeds-5',
   'sim/raft-more-seeds',
   'drill/simulated/seeds-1',
+  'overlay/swim/*',
+  'overlay/gossip/*',
   'dispatcher/leader-change',
   'drill/simulated',
+]
+
+/** These files wait too, but keep many processes or a stream of calls busy, so each takes the room of two. */
+export const crowded = [
+  'cluster/busy-app',
+  'cluster/coordination-chaos',
+  'cluster/demo',
+  'cluster/old-managers',
+  'cluster/rollouts',
+  'cluster/second-release',
+  'cluster/secrets',
+  'cluster/upgrade',
+  'system/chaos',
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */

@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { startContained } from './contained.mjs'
 
-/** A file that takes longer hangs: the longest takes about a minute, and some minutes where others keep the machine busy. */
-const LIMIT_MS = 300_000
+/** A file that takes longer hangs: the longest takes a minute or two, and several times as long on a busy machine. */
+const LIMIT_MS = 480_000
 /** Tap's own limit, unless a file sets another. It is shorter, so that tap can report which test hangs. */
-const TAP_LIMIT_SECONDS = 240
+const TAP_LIMIT_SECONDS = 420
 const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
 const STDERR_MAX = 4_000
 
@@ -18,11 +18,16 @@ const STDERR_MAX = 4_000
  * Resolves to `{ passed, failed, skipped, reasons, words }`. `reasons` says why each test was skipped, and `words` tells what
  * failed, each failure with its path of names.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
+ * @param options.flags Flags for Node.
  * @param options.args Arguments for the file: tap names its temporary directories after them, so that the file can run twice at once.
  * @param options.variables Further environment variables.
  * @param options.limitMs After this time the file is killed, with every process that it started.
  */
-export async function runTapFile(name, path, { node = process.execPath, args = [], variables, limitMs = LIMIT_MS } = {}) {
+export async function runTapFile(
+  name,
+  path,
+  { node = process.execPath, flags = [], args = [], variables, limitMs = LIMIT_MS } = {},
+) {
   // A test that starts `node` by name gets the same version.
   const env = {
     ...process.env,
@@ -31,7 +36,7 @@ export async function runTapFile(name, path, { node = process.execPath, args = [
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
     TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
   }
-  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, path, ...args], { env })
+  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env })
   const counts = { passed: 0, failed: 0, reasons: [] }
   const words = []
   const parser = new Parser()

@@ -1,13 +1,13 @@
 /** Endpoints on real peers of one process: who sees what, from the first task to the last, and while managers are away. */
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually, freshDir, quick, startPeer } from './support.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']
@@ -145,7 +145,7 @@ t.test(
   'a killed process leaves no endpoints, even for nodes that join later, and its tasks move',
   { timeout: 180_000 },
   async (t) => {
-    const fleet = await Fleet.open('remove')
+    const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const { cluster } = await foundCluster(fleet, () => undefined)
     t.teardown(() => cluster[Symbol.asyncDispose]())

@@ -1,12 +1,12 @@
 import t from 'tap'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { connect } from '../../lib/index.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'
 
 t.test('every acknowledged write is there after SIGKILL of all five processes at once', { timeout: 180_000 }, async (t) => {
-  const fleet = await Fleet.open('remove')
+  const fleet = await openFleet()
   t.teardown(() => fleet.stop())
   const { cluster } = await foundCluster(fleet, () => undefined)
   // Writers run until the kill, so that some writes are in flight when the processes die.

@@ -1,10 +1,10 @@
 import { rm } from 'node:fs/promises'
 import { execPath } from 'node:process'
 import t from 'tap'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { planRaftDirRecovery, recoverRaftDir } from '../../lib/offline/raft-recovery.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'
 
 const sleeper = [execPath, '-e', 'setInterval(() => 0, 1000)']
@@ -18,7 +18,7 @@ t.test(
   'two of three managers lost for ever: the third goes on alone, keeps everything, and takes in new ones; a lost one stays out',
   { timeout: 180_000 },
   async (t) => {
-    const fleet = await Fleet.open('remove')
+    const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const { cluster } = await foundCluster(fleet, () => undefined)
     const [m1, m2, m3] = ['m1', 'm2', 'm3'].map((name) => fleet.machine(name)) as [never, never, never]

@@ -1,15 +1,15 @@
 import t from 'tap'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { connect } from '../../lib/index.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually } from './support.js'
 
 t.test(
   'role changes complete and no acknowledged write is lost when any node is killed midway',
   { timeout: 180_000 },
   async (t) => {
-    const fleet = await Fleet.open('remove')
+    const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const founded = await foundCluster(fleet, () => undefined)
     await founded.cluster[Symbol.asyncDispose]()

@@ -3,16 +3,16 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl, fetchText, leaderOf } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { connect, inlineDriver } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually, startPeer } from './support.js'
 
 t.setTimeout(900_000)
 const slow = { timeout: 300_000 }
-const fleet = await Fleet.open('remove')
+const fleet = await openFleet()
 t.teardown(() => fleet.stop())
 const { cluster } = await foundCluster(fleet, () => undefined)
 t.teardown(() => cluster[Symbol.asyncDispose]())

@@ -3,11 +3,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { inspect } from 'node:util'
 import t from 'tap'
-import { Fleet } from '../../lib/cli/demo/fleet.js'
 import { clientUrl, leaderOf } from '../../lib/cli/demo/observe.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { payloadBytesMax } from '../../lib/model/payload.js'
+import { openFleet } from '../support/fleet.js'
 import { eventually, freshDir, quick, startPeer } from './support.js'
 import { filesWith, hasTrace } from './traces.js'
 
@@ -151,7 +151,7 @@ t.test(
   'secret files vanish when one or all peers are killed, and the current leader sends them again',
   { timeout: 180_000, skip: process.platform === 'linux' ? false : 'a guardian finds processes in /proc' },
   async (t) => {
-    const fleet = await Fleet.open('remove')
+    const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const { cluster } = await foundCluster(fleet, () => undefined)
     await cluster.secrets.create({ name: 'password', data: plaintext })

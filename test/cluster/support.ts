@@ -64,7 +64,9 @@ export async function eventually<T>(what: string, ask: () => Promise<T>): Promis
     } catch (error) {
       last = error
     }
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    // Most questions are calls to a cluster, so a long wait asks less often.
+    const waitedMs = performance.now() - (endMs - patienceMs)
+    await new Promise((resolve) => setTimeout(resolve, Math.min(100, 20 + waitedMs / 50)))
   }
   throw new Error(`not within ${patienceMs} ms: ${what}; last: ${String(last)}`, { cause: last })
 }

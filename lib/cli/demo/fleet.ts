@@ -43,23 +43,26 @@ export class Fleet implements AsyncDisposable {
   readonly machines: Machine[] = []
   /** When `kill` last ended a peer, by `performance.now()`. */
   lastKillMs = Number.NEGATIVE_INFINITY
+  /** The path of the program that each peer runs. */
+  readonly #program: string
   readonly #janitor: ChildProcess
   readonly #keep: boolean
   /** Every process ever seen in this fleet, for the final check that none is left. */
   readonly #seen = new Map<string, ProcessId>()
 
-  private constructor(dir: string, janitor: ChildProcess, keep: 'keep' | 'remove') {
+  private constructor(dir: string, janitor: ChildProcess, keep: 'keep' | 'remove', program: string) {
+    this.#program = program
     this.dir = dir
     this.#janitor = janitor
     this.#keep = keep === 'keep'
   }
 
-  static async open(keep: 'keep' | 'remove'): Promise<Fleet> {
+  static async open(keep: 'keep' | 'remove', program = peerFile): Promise<Fleet> {
     const dir = await mkdtemp(join(tmpdir(), 'skein-demo-'))
     const janitor = spawn(process.execPath, [janitorFile, dir, keep], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
     janitor.stdin?.on('error', () => undefined) // the janitor has already exited
     janitor.unref()
-    return new Fleet(dir, janitor, keep)
+    return new Fleet(dir, janitor, keep, program)
   }
 
   machine(name: string): Machine {
@@ -76,7 +79,7 @@ export class Fleet implements AsyncDisposable {
 
   /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
   async start(machine: Machine, joinString?: string): Promise<Ready> {
-    const args = [peerFile, 'up', '--dir', machine.dir, '--name', machine.name, '--invite', '--format', 'json']
+    const args = [this.#program, 'up', '--dir', machine.dir, '--name', machine.name, '--invite', '--format', 'json']
     if (joinString !== undefined) args.push('--join', joinString)
     // A session of its own: Ctrl-C in the terminal reaches only the demo, which then stops the peers in order.
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { Fleet } from '../../../lib/cli/demo/fleet.js'
 import type { Peer } from '../../../lib/index.js'
 import { eventually, startPeer } from '../../cluster/support.js'
+import { openFleet } from '../../support/fleet.js'
 
 const members = (peer: Peer): unknown => peer.metrics().skein_members
 
@@ -14,7 +14,7 @@ t.test(
     const second = await startPeer(t, { name: 'w1', join })
     const linksOnly = await startPeer(t, { name: 'w2', join, datagrams: false })
     const here = [first, second, linksOnly]
-    const fleet = await Fleet.open('remove')
+    const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const machine = fleet.add('w3', 'worker')
     const { id } = await fleet.start(machine, join)
