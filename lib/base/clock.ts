@@ -3,6 +3,7 @@ export const timerMaxMs = 2 ** 31 - 1
 
 /** An injectable clock, in milliseconds. `now` is monotonic and local to this process. Never compare it between peers. */
 export interface Clock {
+  /** Milliseconds since an arbitrary moment. */
   now(): number
   /** Milliseconds since 1970; only for people to read and for records stamped by the leader. */
   wallMs(): number

@@ -10,8 +10,11 @@ export const namespaceLabel = stackLabel
 
 /** What a deploy does, in the order it is to be done. */
 export interface DeployPlan<Current> {
+  /** The specs of the services that do not exist yet. */
   readonly create: readonly ServiceSpec[]
+  /** Each service that differs from the stack, with its new spec. */
   readonly update: readonly { readonly current: Current; readonly spec: ServiceSpec }[]
+  /** The services that have their spec already. */
   readonly unchanged: readonly Current[]
   /** Services of the stack its file no longer names; empty without `prune`. */
   readonly remove: readonly Current[]

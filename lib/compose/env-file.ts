@@ -4,6 +4,7 @@ import { type DecodedText, encodingRemedy } from './decode-text.js'
 import { type Environment, interpolate, type LookUp, Refusal, tooLongWords, valueIn } from './interpolate.js'
 
 export interface EnvFile {
+  /** The variables by name. */
   readonly vars: Readonly<Record<string, string>>
   /** Parse errors, with 1-based line numbers. */
   readonly problems: readonly EnvNote[]

@@ -6,16 +6,20 @@ import type { Note } from './note.js'
 
 /** A config or secret that a deploy creates. */
 export interface StackConfig {
+  /** Its name in the cluster. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  /** Its content. */
   readonly data: Uint8Array
 }
 
 /** A stack file, read and checked: every spec in it would be accepted by a cluster. */
 export interface Stack {
+  /** The stack's name. */
   readonly name: string
   /** Absolute path of the first file; `-` for standard input. */
   readonly file: string
+  /** One spec for each service, named `STACK_SERVICE`. */
   readonly services: readonly ServiceSpec[]
   /** The images to build before the services are written. */
   readonly builds: readonly StackBuild[]

@@ -12,8 +12,10 @@ import type { Source } from './source-tree.js'
 
 /** A network that the stack defines. A deploy creates it if it does not exist. */
 export interface StackNetwork {
+  /** Its name in the cluster. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  /** Its settings in each node's container engine. */
   readonly engine?: EngineNetwork
 }
 

@@ -7,6 +7,7 @@ export interface Note {
   readonly path: string
   /** Line in the file, from 1. */
   readonly line: number
+  /** The message, for a person to read. */
   readonly why: string
   /** Left out for the stack's only or first file. */
   readonly file?: string

@@ -8,6 +8,7 @@ import type { EngineStore } from './engine-store.js'
 
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
+  /** What a spec gives as `task.driver` to choose this driver. */
   readonly name: string
   /**
    * What this driver can do. A task that needs more is not placed on this node. Without the list, the driver gets every task that
@@ -41,6 +42,7 @@ export interface DriverHost {
   readonly node: string
   /** A path in the peer's data directory that this driver may create and use. Undefined if the peer has no directory. */
   readonly dir: string | undefined
+  /** The peer's logger. */
   readonly logger: Logger
   /** Serves the names of services on the bridges of containers. */
   readonly names?: ContainerNames | undefined
@@ -58,6 +60,7 @@ export interface DriverDescription {
 
 /** One task as a driver sees it. */
 export interface Assigned {
+  /** The task's id. Each attempt has a new one. */
   readonly id: string
   readonly service: string
   /** The service's name. `service` is its id. */
@@ -65,6 +68,7 @@ export interface Assigned {
   readonly slot: string
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean
+  /** What to run, with the defaults filled in. */
   readonly spec: ResolvedServiceSpec['task']
   /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */
   readonly secrets: ReadonlyMap<string, Uint8Array>
@@ -88,6 +92,7 @@ export interface Unit {
   readonly forwardedPorts?: Readonly<Record<string, number>> | undefined
   /** Removes the task's files. */
   remove(): Promise<void>
+  /** Yields the task's output, oldest first. */
   logs(options: LogOptions): AsyncIterable<UnitLogLine>
   /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
@@ -98,11 +103,14 @@ export interface Unit {
 }
 
 export interface TerminalSize {
+  /** The width in characters. */
   readonly columns: number
+  /** The height in lines. */
   readonly rows: number
 }
 
 export interface ExecOptions {
+  /** Aborts when the caller no longer waits for the command. */
   readonly signal: AbortSignal
   /** The command is a health probe, which must not outlive an abort. */
   readonly isProbe?: boolean
@@ -120,6 +128,7 @@ export interface UnitStats {
   /** Without file cache that the kernel can reclaim. */
   readonly memoryBytes: number
   readonly memoryLimitBytes: number
+  /** The number of processes and threads. */
   readonly pids: number
   /** Network and disk traffic since the task started. */
   readonly receivedBytes: number
@@ -134,6 +143,7 @@ export type KeptLog = Pick<Unit, 'logs' | 'remove'>
 export interface UnitEnd {
   /** Exit code; 128 + signal number when a signal ended it. */
   readonly code: number
+  /** The cause of the end, for a person to read. */
   readonly why?: string
 }
 
@@ -151,7 +161,9 @@ export interface LogOptions {
 }
 
 export interface UnitLogLine {
+  /** The stream to which the task wrote. */
   readonly stream: 'stdout' | 'stderr'
+  /** When the line was written. */
   readonly at: Date
   /** Without its newline. */
   readonly text: string

@@ -25,6 +25,7 @@ export class DriverRegistry {
     return [...this.#drivers.keys()].sort()
   }
 
+  /** Every driver of this peer. */
   all(): readonly RuntimeDriver[] {
     return [...this.#drivers.values()]
   }
@@ -34,7 +35,10 @@ export class DriverRegistry {
     return abilitiesOf(name, declarationsOf(this.all()))
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_NO_DRIVER with the names of the available drivers */
+  /**
+   * The driver of this name.
+   * @throws {SkeinError} ERR_SKEIN_NO_DRIVER with the names of the available drivers
+   */
   get(name: string): RuntimeDriver {
     const driver = this.#drivers.get(name)
     if (driver !== undefined) return driver

@@ -25,6 +25,7 @@ import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
 
 export interface RaftPeerOptions<C, R> extends Inherited {
+  /** Receives the committed commands. It must be empty. */
   readonly stateMachine: StateMachine<C, R>
   /**
    * Raft ids of the initial voters, including this peer. Give each of them the same list. Ignored once a log exists. A peer
@@ -116,6 +117,7 @@ export class Raft<C, R> implements AsyncDisposable {
     return new Raft(runner, machine, options, clock)
   }
 
+  /** This peer's raft id. */
   get id(): RaftId {
     return this.#runner.status().id
   }
@@ -266,10 +268,12 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.snapshot()
   }
 
+  /** This peer's role, term, indexes and members. */
   status(): RaftPeerStatus {
     return { ...this.#runner.status(), autopilot: this.#autopilot?.plan }
   }
 
+  /** The counters and summaries that docs/reference/metrics.md describes. */
   metrics(): RaftRunnerMetrics {
     return this.#runner.metrics()
   }

@@ -21,7 +21,9 @@ export interface RecoveryOptions {
 
 /** What a recovery does to a log, and what it costs. */
 export interface RecoveryPlan {
+  /** The directory of the log. */
   readonly dir: string
+  /** The group to which the log belongs. */
   readonly clusterId: string
   /** The surviving member. */
   readonly id: RaftId

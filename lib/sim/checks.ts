@@ -32,6 +32,7 @@ export type CheckName = keyof typeof claims
 /** A run violated an invariant. */
 export class SimViolation extends Error {
   override readonly name = 'SimViolation'
+  /** The invariant that was violated. `claims` explains it. */
   readonly check: CheckName
   constructor(check: CheckName, words: string) {
     super(words)

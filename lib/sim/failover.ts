@@ -16,9 +16,13 @@ import type { SimHooks } from './sim-world.js'
 export type Incident = 'broken-link' | 'sleeper' | 'leader-dies'
 
 export interface FailoverOptions {
+  /** A whole number; the same one gives the same run. */
   readonly seed: number
+  /** The one fault of the run. */
   readonly incident: Incident
+  /** Bugs to put in, or another core. */
   readonly hooks?: SimHooks
+  /** Takes one line for everything that happens. */
   readonly trace?: (line: string) => void
   /** Probability that a resumed node processes all missed ticks before reading a message. Default 1. */
   readonly hastyTimersRate?: number

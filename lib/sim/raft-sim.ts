@@ -23,6 +23,7 @@ export interface SimOptions {
   readonly without?: Iterable<Ingredient>
   /** Checks that do not fail the run, to see what else notices. Default none. */
   readonly skip?: Iterable<CheckName>
+  /** Bugs to put in, or another core. */
   readonly hooks?: SimHooks
   /** Changes the plan that the seed gave, to look at one corner more closely. */
   readonly adjust?: (plan: SimPlan) => SimPlan

@@ -3,8 +3,11 @@ import { type Ingredient, ingredients } from './sim-plan.js'
 
 /** A run that breaks the same check with fewer ingredients. */
 export interface Shorter {
+  /** Pass it to `simulate`, together with `without`. */
   readonly seed: number
+  /** The ingredients that the failure does not need. */
   readonly without: readonly Ingredient[]
+  /** The event after which the check fails. */
   readonly step: number
 }
 

@@ -39,10 +39,13 @@ export const TICK = 10
 
 /** The settings and faults of one simulated group, all derived from the seed. */
 export interface SimPlan {
+  /** The seed from which the plan was drawn. */
   readonly seed: number
   /** Events of the safety phase, in which anything may fail. */
   readonly eventsMax: number
+  /** The number of voters at the start. */
   readonly nodes: number
+  /** The options of each node's core. */
   readonly core: {
     readonly electionTick: number
     readonly heartbeatTick: number
@@ -58,7 +61,9 @@ export interface SimPlan {
     readonly maxInflightMsgs: number
     readonly maxInflightBytes: number
   }
+  /** How messages are delayed and lost. */
   readonly network: NetworkPlan
+  /** How slow the disks are, and how they fail. */
   readonly disk: DiskPlan
   /** Chance that a node gathers more input before it takes its next Ready, as a busy event loop does. */
   readonly lateFlushRate: number

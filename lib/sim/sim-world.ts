@@ -64,6 +64,7 @@ export type SimCoreConfig = SimPlan['core'] & {
 
 /** Hooks that let a test inject bugs, to prove that the checks catch them. All are off by default. */
 export interface SimHooks {
+  /** Makes the core of a node at each of its starts. Default: a `RawNode`. */
   readonly createCore?: (config: SimCoreConfig) => SimCore
   /** Changes what a node finds on its disk at a restart. */
   readonly found?: (start: MemoryStorageStart, node: RaftId) => MemoryStorageStart

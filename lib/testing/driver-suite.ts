@@ -6,8 +6,11 @@ import { plainTask } from './plain-task.js'
 
 /** The part of a test framework that the suites need. tap's `t` fits without an adapter. */
 export interface SuiteTest {
+  /** Runs a subtest, and resolves when it has ended. */
   test(name: string, body: (t: SuiteTest) => Promise<void>): PromiseLike<unknown>
+  /** Fails the test unless both values are the same. */
   equal(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
+  /** Fails the test unless the value is truthy. */
   ok(found: unknown, ...message: [] | [string]): unknown
 }
 
@@ -34,9 +37,11 @@ export interface DriverCommands {
 }
 
 export interface DriverSuite {
+  /** Appears in the names of the tests. */
   readonly name: string
   /** A fresh driver; the suite closes it. */
   readonly make: () => RuntimeDriver | Promise<RuntimeDriver>
+  /** The commands that make this driver's tasks do what the tests need. */
   readonly commands: DriverCommands
   /** Turns one of `commands` into fields of the spec, for a driver that needs an image or options. */
   readonly spec?: (command: readonly string[]) => Partial<Assigned['spec']>

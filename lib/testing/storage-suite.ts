@@ -3,6 +3,7 @@ import type { Entry, Range, Storage, Write } from '../storage/index.js'
 import type { SuiteTest } from './driver-suite.js'
 
 export interface StorageSuite {
+  /** Appears in the names of the tests. */
   readonly name: string
   /** A fresh, empty storage; the suite closes it. */
   open(): Promise<Storage>

@@ -6,6 +6,7 @@ import type { SuiteTest } from './driver-suite.js'
 import { TestAuthority } from './test-authority.js'
 
 export interface TransportSuite {
+  /** Appears in the names of the tests. */
   readonly name: string
   /** Creates two ends of a fresh network. `listenAddress` is an address of `server`, with port 0. */
   open(): Promise<{ readonly client: Transport; readonly server: Transport; readonly listenAddress: string }>

@@ -20,6 +20,7 @@ export interface InlineContext {
   readonly configs: ReadonlyMap<string, Uint8Array>
   /** The command after the function's name. */
   readonly args: readonly string[]
+  /** Which task this is. */
   readonly task: Pick<Assigned, 'id' | 'service' | 'slot'>
   /** Adds to the task's stdout. */
   log(line: string): void

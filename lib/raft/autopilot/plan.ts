@@ -21,7 +21,9 @@ export interface AutopilotView {
 export interface AutopilotStep {
   /** `remove` drops a dead voter that has been replaced. `demote` turns a surplus live voter into a learner. */
   readonly act: 'promote' | 'demote' | 'remove'
+  /** The member that changes. */
   readonly id: RaftId
+  /** The reason, for a person to read. */
   readonly why: string
 }
 
@@ -29,11 +31,14 @@ export interface AutopilotStep {
 export interface Waiting {
   /** Undefined if the reason concerns the whole group. */
   readonly id: RaftId | undefined
+  /** The reason, for a person to read. */
   readonly why: string
 }
 
 export interface AutopilotPlan {
+  /** The next change of members, if one is due. */
   readonly step: AutopilotStep | undefined
+  /** What cannot be corrected yet. */
   readonly waiting: readonly Waiting[]
 }
 

@@ -31,6 +31,7 @@ export type DropReason =
 /** An error that the caller of the core can handle. A violated internal invariant is a SkeinBug instead. */
 export class RaftError extends Error {
   override readonly name = 'RaftError'
+  /** Says what was refused. Match on it with `isRaftError`. */
   readonly code: RaftErrorCode
   /** Set only for ERR_PROPOSAL_DROPPED. */
   readonly reason: DropReason | undefined

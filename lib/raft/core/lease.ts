@@ -6,7 +6,9 @@ import type { RaftId } from './state.js'
  * may be set back. Elapsed time is therefore the larger of the two differences.
  */
 export interface Moment {
+  /** The clock that is never set. */
   readonly monotonicMs: number
+  /** Milliseconds since 1970. */
   readonly wallMs: number
 }
 

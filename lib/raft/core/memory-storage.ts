@@ -6,9 +6,11 @@ import type { ConfState, Entry, HardState, Snapshot, Storage } from './state.js'
 
 /** The state loaded from disk at startup. */
 export interface MemoryStorageStart {
+  /** The stored term, vote and commit index. */
   readonly hardState?: HardState
   /** The newest snapshot; the entries follow it, or overlap it. */
   readonly snapshot?: Snapshot
+  /** The stored entries, in order. */
   readonly entries?: readonly Entry[]
 }
 

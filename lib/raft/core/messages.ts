@@ -29,19 +29,31 @@ export type MessageType =
 
 /** One shape for every message: all fields always present, so that every object has the same hidden class. */
 export interface Message {
+  /** Decides which of the other fields have a meaning. */
   readonly type: MessageType
+  /** The receiver. */
   readonly to: RaftId
+  /** The sender. */
   readonly from: RaftId
+  /** The sender's term. A pre-vote carries the term that it asks about. */
   readonly term: number
+  /** The term of the entry at `index`. */
   readonly logTerm: number
-  /** In MsgHeartbeatResp: for how long the sender promises not to vote for another leader. */
+  /** A position in the log. In MsgHeartbeatResp: for how long the sender promises not to vote for another leader. */
   readonly index: number
+  /** The entries to append, propose, store or apply. */
   readonly entries: readonly Entry[]
+  /** A commit index that the receiver may adopt. */
   readonly commit: number
+  /** In a message to the storage thread: the vote to store. */
   readonly vote: RaftId
+  /** The snapshot to install. */
   readonly snapshot: Snapshot | null
+  /** In a response: the request was refused. */
   readonly reject: boolean
+  /** After a refused append: the highest index at which the two logs may still match. */
   readonly rejectHint: number
+  /** Bytes that belong to the request, such as the id of a read. */
   readonly context: Uint8Array | null
   /** Only in MsgStorageAppend and MsgStorageApply: the messages to deliver once the work is complete. */
   readonly responses: readonly Message[]

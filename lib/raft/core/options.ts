@@ -10,6 +10,7 @@ export interface RaftOptions {
   readonly electionTick: number
   /** Ticks between a leader's heartbeats, from 1. */
   readonly heartbeatTick: number
+  /** The durable log, from which the core reads. The runner writes it. */
   readonly storage: Storage
   /**
    * Highest index that the state machine has already applied. Later entries are handed out. Default: the last compacted index.

@@ -184,6 +184,7 @@ export class RawNode {
     this.raft.step(makeMessage('MsgSnapStatus', id, NONE, 0, { reject: !ok }))
   }
 
+  /** The role, the indexes and the members. A leader also gives each member's progress. */
   status(): RaftStatus {
     return statusOf(this.raft)
   }

@@ -7,13 +7,20 @@ import type { Entry, HardState, ReadState, Snapshot, SoftState } from './state.j
  * MsgStorageApply. A MsgStorageAppend whose term, vote and commit are all 0 carries no hard state.
  */
 export interface Ready {
+  /** Set if the leader or this peer's role has changed. */
   readonly softState?: SoftState
+  /** Set if term, vote or commit index has changed. Store it. */
   readonly hardState?: HardState
+  /** The reads that have been confirmed. */
   readonly readStates: readonly ReadState[]
   /** Must be written to the log before the `messages` that depend on them are sent. */
   readonly entries: readonly Entry[]
+  /** A leader's snapshot, to store and to restore the state machine from. */
   readonly snapshot?: Snapshot
+  /** The entries to apply, in order. */
   readonly committedEntries: readonly Entry[]
+  /** The messages to send. */
   readonly messages: readonly Message[]
+  /** False if the write holds only what may be lost in a crash. */
   readonly mustSync: boolean
 }

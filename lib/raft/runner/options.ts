@@ -9,14 +9,19 @@ import type { RaftTransport } from './wire/outbox.js'
 export interface RaftRunnerOptions {
   /** This peer: an integer from 1 to 2^48 - 1, never used before by anyone. A peer that lost its disk comes back under a new one. */
   readonly id: RaftId
+  /** The same on all peers of a group. Frames and logs of another group are refused. */
   readonly clusterId: string
   /** Where log and snapshots live. Without it they live in memory: such a peer must not be started again under its id. */
   readonly dir?: string | undefined
   /** The first configuration, given to the very first peers only; ignored once there is a log. Others wait to be contacted. */
   readonly bootstrap?: ConfState | undefined
+  /** Receives the committed commands. */
   readonly stateMachine: StateMachine
+  /** Carries frames and snapshots to the other peers. */
   readonly transport: RaftTransport
+  /** The source of time and timers. */
   readonly clock: Clock
+  /** Spreads the election timeouts. */
   readonly random: Random
   /** Milliseconds per tick, which is also the time between heartbeats. Default 100. */
   readonly tickMs?: number

@@ -364,6 +364,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.#contacts.quorum(this.#options.id, this.#applier.conf, this.#options.electionTicks)
   }
 
+  /** This peer's role, term, indexes and members. */
   status(): RaftRunnerStatus {
     const transfers = [...this.#outgoing.transfers, ...this.#incoming.transfers]
     return runnerStatusOf(this.#node, this.#applier, this.quorum(), transfers)
@@ -377,6 +378,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.#events.observe(listener)
   }
 
+  /** The counters and summaries that docs/reference/metrics.md describes. */
   metrics(): RaftRunnerMetrics {
     return metricsOf({
       node: this.#node,

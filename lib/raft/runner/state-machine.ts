@@ -25,6 +25,8 @@ export interface StateMachine {
 }
 
 export interface EntryPosition {
+  /** The position in the log. */
   readonly index: number
+  /** The term of the leader that created the entry. */
   readonly term: number
 }

@@ -4,6 +4,7 @@ import { type RaftRole, roleOf } from './role-events.js'
 import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
 export interface QuorumStatus {
+  /** The number of members that vote. */
   readonly voters: number
   /** Voters that sent a message within an election timeout, plus this peer. A follower receives messages only from its leader. */
   readonly reachable: number
@@ -13,17 +14,25 @@ export interface QuorumStatus {
 
 /** The status of one peer, for operators and for membership management. */
 export interface RaftRunnerStatus {
+  /** This peer. */
   readonly id: RaftId
+  /** The latest term that this peer has seen. */
   readonly term: number
   /** 0: unknown. */
   readonly leader: RaftId | 0
+  /** This peer's role in that term. */
   readonly role: RaftRole
+  /** The highest index that is known to be committed. */
   readonly commitIndex: number
+  /** The highest index that has been applied. */
   readonly appliedIndex: number
+  /** The last entry of this peer's log. */
   readonly lastIndex: number
+  /** The members. */
   readonly conf: ConfState
   /** By member; empty unless this peer leads. */
   readonly progress: ReadonlyMap<RaftId, ProgressStatus>
+  /** Whether enough voters answer. */
   readonly quorum: QuorumStatus
   /** Snapshots on their way from and to this peer. */
   readonly transfers: readonly SnapshotTransfer[]

@@ -6,8 +6,11 @@ import { Packer, type Scratch, scalarMaxBytes, Unpacker } from './msgpack.js'
 
 /** A snapshot as the log knows it; its contents are a file of their own. */
 export interface SnapshotMeta {
+  /** The last entry that the snapshot replaces. */
   readonly index: number
+  /** The term of that entry. */
   readonly term: number
+  /** The members at that entry. */
   readonly confState: ConfState
 }
 

@@ -17,8 +17,11 @@ export interface RaftDiskOptions extends WalOptions {
 }
 
 export interface RaftDiskOpened {
+  /** The open log. */
   readonly disk: RaftDisk
+  /** What the log held. */
   readonly contents: WalContents
+  /** Set if a torn write was taken off its end. */
   readonly repaired: Repair | undefined
 }
 
@@ -91,6 +94,7 @@ export class RaftDisk {
     return this.#snapshots.save(meta, chunks)
   }
 
+  /** Whether the file of this snapshot is there. */
   hasSnapshot(id: SnapshotId): boolean {
     return this.#snapshots.has(id)
   }
@@ -128,6 +132,7 @@ export class RaftDisk {
     return this.#snapshots.dropIncoming()
   }
 
+  /** Yields the chunks of a snapshot. */
   readSnapshot(id: SnapshotId): AsyncIterable<Uint8Array> {
     return this.#snapshots.read(id)
   }

@@ -13,8 +13,11 @@ import { decodeSegmentHeader, type SegmentHeader, segmentHeaderBytes, segmentNam
 
 /** A torn write that was truncated from the log. `copy` names a copy of the original file, if there was space for it. */
 export interface Repair {
+  /** The segment that was truncated. */
   readonly file: string
+  /** Its new length in bytes. */
   readonly offset: number
+  /** What was found there. */
   readonly why: string
   readonly copy: string | undefined
 }

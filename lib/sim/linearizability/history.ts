@@ -13,15 +13,21 @@ export type Value = string | number | boolean | null
  * | null | may take effect at any time after `invokeUs`, or never | nothing read | as put |
  */
 export interface Operation {
+  /** Names the caller in a witness. */
   readonly client: string | number
+  /** `cas` is a compare-and-set. */
   readonly op: 'put' | 'get' | 'cas'
+  /** Each key is checked on its own. */
   readonly key: string
   /** Only for cas: what the key had to hold. */
   readonly from?: Value
+  /** What was written or read. Null is an absent key. */
   readonly value: Value
+  /** Null if the outcome is unknown. */
   readonly ok: boolean | null
   /** Why the operation was turned away before it was carried out; only with `ok: false`. */
   readonly refused?: string
+  /** When the client began the call. */
   readonly invokeUs: number
   /** null exactly when the outcome is unknown. */
   readonly returnUs: number | null

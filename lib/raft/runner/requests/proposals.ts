@@ -6,6 +6,7 @@ import { type Summary, Tally } from '../summary.js'
 export interface WaitOptions {
   /** Milliseconds from now. Past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
+  /** Ends the wait. */
   readonly signal?: AbortSignal
 }
 

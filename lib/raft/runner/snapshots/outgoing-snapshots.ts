@@ -39,10 +39,15 @@ export interface OutgoingParts {
 
 /** Progress of a snapshot transfer, for status output. */
 export interface SnapshotTransfer {
+  /** The other end. */
   readonly peer: RaftId
+  /** `out` if this peer sends. */
   readonly direction: 'out' | 'in'
+  /** The last entry that the snapshot replaces. */
   readonly index: number
+  /** The size of the whole file. */
   readonly sizeBytes: number
+  /** How much of it has arrived. */
   readonly doneBytes: number
 }
 
