@@ -190,10 +190,9 @@ t.test('the header of every folder says what it may import and what it must neve
   }
 })
 
-t.test('no file imports itself through others', async (t) => {
+t.test('no file imports itself through others, not even for a type', async (t) => {
   const next = new Map<string, string[]>()
-  // Types may name each other in a circle (a class and the functions it is made of); code that runs may not.
-  for (const { from, to } of imports.filter(({ typeOnly }) => !typeOnly)) next.set(from, [...(next.get(from) ?? []), to])
+  for (const { from, to } of imports) next.set(from, [...(next.get(from) ?? []), to])
   t.strictSame(cycles(next), [], 'no cycle; a cycle prints its path')
 })
 
@@ -259,6 +258,14 @@ t.test("in ingress, the proxy's process shares no code with the peer and the app
     return a !== undefined && b !== undefined && a !== b && !(a === 'peer' && (typeOnly || b === 'app'))
   })
   t.strictSame(crossing, [])
+})
+
+t.test('no code tests the name of a verb', async (t) => {
+  const test = /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
+  t.same(
+    files.filter((file) => test.test(readFileSync(file, 'utf8'))),
+    [],
+  )
 })
 
 t.test('the check detects an upward import and a cycle', async (t) => {

@@ -1,5 +1,5 @@
 /** Compares the prose of the documents with names and limits in the code. */
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import type { Command } from 'commander'
 import t from 'tap'
 import { exitCodes } from '../lib/cli/index.js'
@@ -81,4 +81,15 @@ t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) 
     const words = read(path).trim().split(/\s+/).length
     t.ok(words <= wordsMax, `${path} has ${words} words; the limit is ${wordsMax}`)
   }
+})
+
+t.test('the verb that ARCHITECTURE.md shows stands in three files, as it is printed', async (t) => {
+  const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
+  const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
+  t.same(files.toSorted(), ['client/nodes.ts', 'contract/nodes.ts', 'manager/control/nodes.ts'])
+  const samples = [...read('ARCHITECTURE.md').matchAll(/```ts\n([^`]+)```/g)].map(([, code]) => code as string)
+  t.same(
+    samples.map((code) => files.find((path) => read(`lib/${path}`).includes(code))),
+    ['contract/nodes.ts', 'manager/control/nodes.ts', 'client/nodes.ts'],
+  )
 })

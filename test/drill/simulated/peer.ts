@@ -40,7 +40,7 @@ export class Peer {
 
   constructor(world: World, host: Host, directory: Directory) {
     const { node, cluster } = directory.identity
-    const [clock, stopping] = [world.time.systemClock(), this.#stopping.signal]
+    const [clock, stopping] = [world.time.processClock(), this.#stopping.signal]
     this.node = node
     this.#world = world
     this.#host = host

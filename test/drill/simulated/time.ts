@@ -24,7 +24,7 @@ export class Time {
   constructor(seed: number) {
     this.random = seededRandom(seed)
     this.#beginMs = epochMs + this.between(0, 60_000)
-    this.clock = this.systemClock()
+    this.clock = this.processClock()
   }
 
   get nowMs(): number {
@@ -35,7 +35,7 @@ export class Time {
     return least + Math.floor(this.random() * (most - least + 1))
   }
 
-  systemClock(): ProcessClock {
+  processClock(): ProcessClock {
     let isOver = false
     const set = (delayMs: number, timer: Timer): (() => void) => {
       this.#timers.after(Math.max(1, Math.ceil(delayMs)), timer)
