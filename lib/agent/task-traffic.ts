@@ -1,8 +1,8 @@
 import type { AssignedTask } from '../contract/peers/session.js'
 import type { ContainerNames } from '../drivers/container-names.js'
 import type { Unit } from '../drivers/driver.js'
+import type { RouteUpdate, ServiceVariable } from '../model/catalog.js'
 import { variableOf } from '../model/port.js'
-import type { RouteUpdate, ServiceVariable } from '../model/service-route.js'
 
 /** Carries connections to the tasks of this node. For each task the calls come in the order below; any but `close` may be skipped. */
 export interface TaskTraffic {

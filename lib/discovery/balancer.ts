@@ -1,8 +1,8 @@
 import { hashText, mix } from '../base/hash.js'
 import type { Random } from '../base/random.js'
+import type { TaskRoute } from '../model/catalog.js'
 import type { Balance } from '../model/port.js'
-import type { TaskRoute } from '../model/service-route.js'
-import type { RouteTable } from './destinations.js'
+import type { RouteTable } from './catalog.js'
 
 export interface Choice {
   /** Service id. */

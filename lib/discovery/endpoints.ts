@@ -6,7 +6,7 @@ import type { Endpoint, EndpointChange, EndpointFilter } from '../contract/netwo
 import type { EndpointRow } from '../contract/peers/endpoint-rows.js'
 import type { NetworkRef } from '../model/network.js'
 import { parseTaskId } from '../model/task.js'
-import type { RouteTable } from './destinations.js'
+import type { RouteTable } from './catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 
 /** A row as the public view needs it. */

@@ -5,7 +5,7 @@
  * @module
  */
 export { Balancer, type Choice } from './balancer.js'
-export { RouteTable } from './destinations.js'
+export { RouteTable } from './catalog.js'
 export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow } from './endpoints.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'

@@ -1,6 +1,7 @@
 /** The names and port numbers under which clients know a service. Pure. */
+
+import type { ServiceRoute } from '../model/catalog.js'
 import type { Protocol } from '../model/port.js'
-import type { ServiceRoute } from '../model/service-route.js'
 import { type PortRef, portRefOf } from './port-ref.js'
 
 /** `web` for the service `shop_web` of the stack `shop`. */

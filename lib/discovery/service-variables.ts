@@ -1,6 +1,7 @@
 /** Decides which SKEIN_SVC_ variables a task gets. Pure. */
+
+import type { ServiceRoute, ServiceVariable } from '../model/catalog.js'
 import type { NetworkRef } from '../model/network.js'
-import type { ServiceRoute, ServiceVariable } from '../model/service-route.js'
 import { shortNameOf } from './service-names.js'
 
 type Variable = Omit<ServiceVariable, 'localPort'>

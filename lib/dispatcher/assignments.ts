@@ -5,9 +5,9 @@
 
 import { assert } from '../base/assert.js'
 import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../contract/peers/session.js'
+import type { RouteUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import type { PayloadKind } from '../model/payload.js'
-import type { RouteUpdate } from '../model/service-route.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
 import { withServiceFacts } from '../model/task-templates.js'
 import type { View } from '../store/view.js'

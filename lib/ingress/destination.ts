@@ -1,7 +1,7 @@
 /** Where a connection shall go. Apps and proxies both name destinations. */
 import type { Duplex } from 'node:stream'
 import { type Choice, findPort, type PortRef } from '../discovery/index.js'
-import type { ServiceRoute, ServiceVariable } from '../model/service-route.js'
+import type { ServiceRoute, ServiceVariable } from '../model/catalog.js'
 
 /**
  * What a connection carries. With `http`, the node that took the request closes the connection when it is no longer needed.

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { topicsOver } from '../../lib/client/topics/topics.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
-import { topicHandlers } from '../../lib/manager/control/topic-verbs.js'
+import { topicHandlers } from '../../lib/manager/control/topics.js'
 import { backlogMax } from '../../lib/model/topic.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { Balancer, type Choice, findPort, RouteTable } from '../../lib/discovery/index.js'
-import { noRoutes } from '../../lib/model/service-route.js'
+import { noRoutes } from '../../lib/model/catalog.js'
 
 function balancerOver(ids: string) {
   const routes = new RouteTable()

@@ -14,7 +14,7 @@ import {
   removeScript,
 } from '../../lib/ingress/proxy/names/rules.js'
 import { type NetworkWorld, VirtualNetwork } from '../../lib/ingress/proxy/names/virtual-network.js'
-import type { ServiceRoute, TaskRoute } from '../../lib/model/service-route.js'
+import type { ServiceRoute, TaskRoute } from '../../lib/model/catalog.js'
 
 const tcp = { protocol: 'tcp', mode: 'ingress' } as const
 const refs = (...ids: string[]) => ids.map((id) => ({ id, name: id }))

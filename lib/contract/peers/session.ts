@@ -1,6 +1,6 @@
+import type { RouteUpdate, ServiceVariable } from '../../model/catalog.js'
 import type { NodeDescription } from '../../model/node.js'
 import type { ResolvedServiceSpec } from '../../model/service.js'
-import type { RouteUpdate, ServiceVariable } from '../../model/service-route.js'
 import type { DesiredState, TaskState } from '../../model/task.js'
 
 /**

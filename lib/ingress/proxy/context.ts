@@ -1,6 +1,6 @@
 /** What the parts of a proxy share. */
 import type { Balancer, RouteTable } from '../../discovery/index.js'
-import type { ServiceRoute } from '../../model/service-route.js'
+import type { ServiceRoute } from '../../model/catalog.js'
 import type { Counters } from './counters.js'
 import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'

@@ -1,7 +1,7 @@
 /** Listens on the ingress ports of all services, and on the host-mode ports that local processes do not open themselves. */
 import { portRefOf } from '../../discovery/index.js'
+import type { ServiceRoute } from '../../model/catalog.js'
 import { formatClaim, type PortClaim, type TaskPort } from '../../model/port.js'
-import type { ServiceRoute } from '../../model/service-route.js'
 import type { Destination } from '../destination.js'
 import type { ProxyContext, ProxyPart } from './context.js'
 import { forwardTcp } from './forward-tcp.js'

@@ -18,8 +18,8 @@ import {
 import type { Principal } from '../../contract/principal.js'
 import type { Status } from '../../contract/status.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
+import { handlerTable } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
-import { handlerTable } from './verbs.js'
 import { whileLed } from './while-led.js'
 import type { ControlWorld } from './world.js'
 

@@ -19,7 +19,7 @@ import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
-import type { LeaseWorld } from './lease-verbs.js'
+import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
 
 export interface ControlWorld extends LiveFacts, LeaseWorld {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import type { LogLine } from '../../../lib/contract/logs.js'
-import { type LogSources, mergeLogs } from '../../../lib/manager/control/logs.js'
+import { type LogSources, mergeLogs } from '../../../lib/manager/control/merge-logs.js'
 import type { Task } from '../../../lib/model/task.js'
 
 type Line = Omit<LogLine, 'task' | 'node'>

@@ -1,6 +1,6 @@
 /** Decides what a host name means to a container. Pure. */
 import type { RouteTable } from '../../../discovery/index.js'
-import type { ServiceRoute } from '../../../model/service-route.js'
+import type { ServiceRoute } from '../../../model/catalog.js'
 import { parseTaskId } from '../../../model/task.js'
 import type { Found } from './dns-messages.js'
 

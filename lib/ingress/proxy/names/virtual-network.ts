@@ -2,7 +2,7 @@
 import type { AddressInfo, Socket } from 'node:net'
 import { namesOn, portByNumber } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
-import type { ServiceRoute } from '../../../model/service-route.js'
+import type { ServiceRoute } from '../../../model/catalog.js'
 import { type Destination, destinationAt } from '../../destination.js'
 import type { ProxyContext } from '../context.js'
 import { forwardTcp } from '../forward-tcp.js'

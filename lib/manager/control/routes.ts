@@ -8,7 +8,7 @@ import { targetOf } from '../../model/url-target.js'
 import { resolveService } from '../../store/index.js'
 import { certificateWorld } from '../http/certificates.js'
 import type { Handlers } from './handlers.js'
-import { taskHandlers } from './task-verbs.js'
+import { taskHandlers } from './tasks.js'
 import type { ControlWorld } from './world.js'
 
 export function httpHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { pageOfTasks } from '../../../lib/manager/control/task-verbs.js'
+import { pageOfTasks } from '../../../lib/manager/control/tasks.js'
 import { taskId } from '../../../lib/model/task.js'
 import type { View } from '../../../lib/store/view.js'
 import { found, node, openHarness, service } from '../../store/harness.js'

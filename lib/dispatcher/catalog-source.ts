@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
+import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import { isFailing } from '../model/health.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
-import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
 import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'

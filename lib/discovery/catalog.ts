@@ -1,4 +1,4 @@
-import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/service-route.js'
+import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 

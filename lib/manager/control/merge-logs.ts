@@ -1,0 +1,157 @@
+import { setMaxListeners } from 'node:events'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { LogLine, LogRequest } from '../../contract/logs.js'
+import { isTerminal, type Task, taskId } from '../../model/task.js'
+import type { Store } from '../../store/store.js'
+
+type Line = Omit<LogLine, 'task' | 'node'>
+
+export interface LogSources {
+  readonly store: Pick<Store, 'view' | 'onChange'>
+  /** The tasks that currently match the request. */
+  tasks(): readonly Task[]
+  /** Ends a followed stream: true once no further task will come. */
+  isComplete?(): boolean
+  open(task: string, node: string, signal: AbortSignal): AsyncIterable<Line>
+}
+
+/** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
+const waitingCharsMax = 256 * 1024
+/** The size limit of one sorted answer, which is held in memory. */
+const charsMax = 256 * 1024 * 1024
+
+/**
+ * Merges the logs of several tasks. Without `follow`, the lines are sorted by time and the stream ends. With `follow`, lines
+ * come in arrival order, new tasks are included, and the stream ends on abort. An unreachable node is reported in a log line.
+ */
+export async function* mergeLogs(
+  sources: LogSources,
+  request: LogRequest,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine> {
+  const stop = new AbortController()
+  setMaxListeners(0, stop.signal) // each task adds a listener
+  const onAbort = (): void => stop.abort(signal?.reason)
+  signal?.addEventListener('abort', onAbort, { once: true })
+  if (signal?.aborted) onAbort()
+  const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
+  const opened = new Set<string>()
+  let open = 0
+  const pump = async (task: Task, node: string): Promise<void> => {
+    const id = taskId(task)
+    let isEarly = false
+    const nodeName = sources.store.view().node(node)?.name ?? node
+    const named = (line: Line): LogLine => ({ ...line, task: id, node: nodeName })
+    try {
+      for await (const line of sources.open(id, node, stop.signal)) {
+        if (stop.signal.aborted) return // leaving the loop ends the source too
+        await lines.push(named(line))
+      }
+    } catch (error) {
+      if (stop.signal.aborted) return
+      // The node has not received the task yet, so there are no logs. The task's next change triggers a retry.
+      isEarly = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && !isTerminal(task.observed)
+      if (isEarly) return
+      const text = `[skein] the lines of ${id} on ${nodeName} are unavailable: ${messageOf(error)}`
+      await lines.push(named({ stream: 'stderr', at: new Date(), text }))
+    } finally {
+      open--
+      if (isEarly) {
+        opened.delete(id)
+        const hasChanged = sources.tasks().some(({ handle, version }) => handle === task.handle && version !== task.version)
+        if (hasChanged && request.follow) openNew()
+      }
+      if (open === 0 && (!request.follow || sources.isComplete?.())) lines.end()
+    }
+  }
+  const openNew = (): void => {
+    for (const task of sources.tasks()) {
+      if (task.node === undefined || opened.has(taskId(task))) continue
+      opened.add(taskId(task))
+      open++
+      void pump(task, task.node) // never rejects: its errors become lines
+    }
+    if (open === 0 && sources.isComplete?.()) lines.end()
+  }
+  const unsubscribe = request.follow ? sources.store.onChange(openNew) : () => undefined
+  stop.signal.addEventListener('abort', () => lines.end(), { once: true })
+  try {
+    openNew()
+    if (open === 0 && !request.follow) return
+    if (request.follow) yield* lines
+    else yield* await sorted(lines, request.tail)
+  } finally {
+    unsubscribe()
+    signal?.removeEventListener('abort', onAbort)
+    stop.abort()
+  }
+}
+
+/**
+ * Sorts the lines by time. Keeps at most `tail` lines per task, even if a node sends more. Beyond `charsMax`, stops reading and
+ * adds a notice.
+ */
+async function sorted(lines: AsyncIterable<LogLine>, tail = Number.POSITIVE_INFINITY): Promise<readonly LogLine[]> {
+  const byTask = new Map<string, LogLine[]>()
+  let chars = 0
+  for await (const line of lines) {
+    const its = byTask.get(line.task) ?? []
+    byTask.set(line.task, its)
+    its.push(line)
+    chars += sizeOf(line)
+    if (its.length > tail) chars -= sizeOf(its.shift() as LogLine)
+    if (chars <= charsMax) continue
+    its.push({ ...line, stream: 'stderr', text: '[skein] more lines than fit into one answer: ask with follow, or for a tail' })
+    break
+  }
+  return [...byTask.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
+}
+
+/** Includes a fixed overhead, because an empty line uses memory too. */
+const sizeOf = ({ text }: LogLine): number => text.length + 100
+
+/** A bounded queue with several writers and one reader. Writers wait while the queue is full. */
+class Channel<T> implements AsyncIterable<T> {
+  readonly #limit: number
+  readonly #sizeOf: (item: T) => number
+  #items: T[] = []
+  #size = 0
+  #ended = false
+  #filled: Deferred<void> = deferred()
+  #drained: Deferred<void> = deferred()
+
+  constructor(limit: number, sizeOf: (item: T) => number) {
+    this.#limit = limit
+    this.#sizeOf = sizeOf
+  }
+
+  async push(item: T): Promise<void> {
+    while (this.#size >= this.#limit && !this.#ended) await this.#drained.promise
+    if (this.#ended) return
+    this.#items.push(item)
+    this.#size += this.#sizeOf(item)
+    this.#filled.resolve()
+  }
+
+  end(): void {
+    this.#ended = true
+    this.#filled.resolve()
+    this.#drained.resolve()
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<T> {
+    for (;;) {
+      const items = this.#items
+      this.#items = []
+      this.#size = 0
+      this.#drained.resolve()
+      this.#drained = deferred()
+      yield* items
+      if (this.#items.length > 0) continue
+      if (this.#ended) return
+      this.#filled = deferred()
+      await this.#filled.promise
+    }
+  }
+}
