@@ -1,9 +1,9 @@
 /** A node's DNS server with the given number of services, and a bare UDP echo, on loopback. Sends both ports to its parent. */
-import { namesOn, RouteTable } from '../../lib/discovery/index.js'
+import { Catalog, namesOn } from '../../lib/discovery/index.js'
 import { bindUdp } from '../../lib/ingress/bind.js'
 import { Counters } from '../../lib/ingress/proxy/counters.js'
 import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
-import { type NetworkView, resolveName } from '../../lib/ingress/proxy/names/answer-name.js'
+import { answerName, type NetworkView } from '../../lib/ingress/proxy/names/answer-name.js'
 import { DnsServer } from '../../lib/ingress/proxy/names/dns-server.js'
 
 const networks = [{ id: 'shop', name: 'shop' }]
@@ -14,8 +14,8 @@ const services = Array.from({ length: Number(process.argv[2]) }, (_, at) => ({
   networks,
   ports: [],
 }))
-const routes = new RouteTable()
-routes.apply({ isComplete: true, services, tasks: [], removed: [] })
+const catalog = new Catalog()
+catalog.apply({ isComplete: true, services, tasks: [], removed: [] })
 const book = new AddressBook({ first: 10 * 2 ** 24, size: 512 })
 const network: NetworkView = {
   names: namesOn('shop', services),
@@ -23,7 +23,7 @@ const network: NetworkView = {
   containerAddressOf: () => undefined,
 }
 const asker = { task: { id: 'task', service: 's0' }, networks: [network] }
-const resolve = (name: string) => resolveName(name, asker, routes) ?? { forwardTo: [] }
+const resolve = (name: string) => answerName(name, asker, catalog) ?? { forwardTo: [] }
 
 const loopback = { protocol: 'udp', address: '127.0.0.1', port: 0 } as const
 const [dns, echo] = [await bindUdp(loopback), await bindUdp(loopback)]

@@ -42,7 +42,7 @@ export interface FenceWorld {
   stop(id: string, why: string): void
 }
 
-/** Longest time between checks. Timers may pause while the machine sleeps, so one long timer could fire too late. */
+/** Longest time between checks. Timers may pause while the host sleeps, so one long timer could fire too late. */
 const lookMs = 250
 
 /** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
@@ -59,7 +59,7 @@ export class Fence {
 
   /**
    * Records that the request sent at `sent` was answered by a manager that was leader at most `ledAgoMs` before answering.
-   * Overdue tasks are stopped first: an answer from before a machine slept proves nothing about the time since.
+   * Overdue tasks are stopped first: an answer from before a host slept proves nothing about the time since.
    */
   confirmContact(sent: Moment, ledAgoMs: number): void {
     this.look()

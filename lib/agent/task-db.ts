@@ -37,7 +37,7 @@ interface StoredRow extends TaskRow {
 }
 
 const rowBytesMax = 4 * 1024 * 1024
-/** Rows must survive a crash of this process. They need no disk sync, because a crash of the machine also ends the tasks. */
+/** Rows must survive a crash of this process. They need no disk sync, because a crash of the host also ends the tasks. */
 const writeOptions = { sync: false } as const
 
 /**

@@ -15,7 +15,7 @@ import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startin
 import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
 import { type HealthResult, watchHealth } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
-import { isStopWanted, laterDesired, next, type Observation, type Outcome, observe } from './task-states.js'
+import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
@@ -65,7 +65,7 @@ const noticeMs = 500
 const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
 /**
- * A service manager (systemd's KillMode=control-group) or a machine shutdown may signal the peer and all its tasks at once. When
+ * A service manager (systemd's KillMode=control-group) or a host shutdown may signal the peer and all its tasks at once. When
  * such a signal ends a task, the runner waits this long to see whether the peer stops too. A shorter wait mistakes a shutdown for
  * a task failure. A longer wait delays the replacement of a task that was killed on its own.
  */
@@ -82,7 +82,7 @@ type Stopped =
   | { readonly type: 'stuck'; readonly why: string }
   | { readonly type: 'left' }
 
-/** Runs one task on one driver unit by carrying out the decisions of the task machine. */
+/** Runs one task on one driver unit by carrying out the decisions of `task-states`. */
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
   readonly #stopWanted = new AbortController()
@@ -254,7 +254,7 @@ export class TaskRunner {
   }
 
   /** Resolves with undefined if a stop came first. A unit that the driver still delivers afterwards is removed. */
-  async #prepare(): Promise<Outcome | undefined> {
+  async #prepare(): Promise<StepResult | undefined> {
     const { signal } = this.#stopWanted
     let work: Promise<Unit> | undefined
     try {
@@ -276,7 +276,7 @@ export class TaskRunner {
     }
   }
 
-  async #start(): Promise<Outcome | undefined> {
+  async #start(): Promise<StepResult | undefined> {
     const { signal } = this.#stopWanted
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
@@ -295,7 +295,7 @@ export class TaskRunner {
     }
   }
 
-  async #wait(): Promise<Outcome | undefined> {
+  async #wait(): Promise<StepResult | undefined> {
     const over = new AbortController()
     const { signal } = this.#stopWanted
     try {
@@ -313,7 +313,7 @@ export class TaskRunner {
     }
   }
 
-  /** The cleanup after an exit can take seconds on a busy machine. A rollout must not count that time as running healthy. */
+  /** The cleanup after an exit can take seconds on a busy host. A rollout must not count that time as running healthy. */
   async #failAfterExit({ programExited }: Unit, waitOver: AbortSignal): Promise<void> {
     if (programExited === undefined) return
     await programExited
@@ -423,7 +423,7 @@ export class TaskRunner {
     return this.#learned({ type: 'stopped', ...end, ...(localReason !== undefined && { why: localReason }) })
   }
 
-  async #learned(outcome: Outcome | undefined): Promise<void> {
+  async #learned(outcome: StepResult | undefined): Promise<void> {
     const observation = outcome && observe(this.#report.state, outcome)
     if (observation !== undefined) await this.#observed(observation)
   }

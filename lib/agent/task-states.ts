@@ -2,7 +2,7 @@ import { assert, unreachable } from '../base/assert.js'
 import { canAdvance, type DesiredState, engineLostMessage, isTerminal, rank, type TaskState } from '../model/task.js'
 
 /**
- * The state machine of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
+ * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
  * the next observed state. The agent owns every transition from `accepted` on, and states only advance.
  * Source: Docker Swarm's agent (swarmkit `exec.Do`).
  */
@@ -48,7 +48,7 @@ export function next(observed: TaskState, desired: DesiredState, hasUnit: boolea
 }
 
 /** The result of an action. */
-export type Outcome =
+export type StepResult =
   | { readonly type: 'prepared' }
   | { readonly type: 'started' }
   /** The unit was stopped because it failed its health check. */
@@ -65,7 +65,7 @@ export interface Observation {
 }
 
 /** The state after an outcome. Undefined if nothing changes: the task has ended, or its unit was prepared a second time. */
-export function observe(observed: TaskState, outcome: Outcome): Observation | undefined {
+export function observe(observed: TaskState, outcome: StepResult): Observation | undefined {
   if (isTerminal(observed)) return undefined
   const found = observation(observed, outcome)
   return canAdvance(observed, found.state) ? found : undefined
@@ -87,7 +87,7 @@ export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
 
 const desiredOrder: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 
-function observation(observed: TaskState, outcome: Outcome): Observation {
+function observation(observed: TaskState, outcome: StepResult): Observation {
   switch (outcome.type) {
     case 'prepared':
       return { state: 'ready', message: 'prepared' }

@@ -1,14 +1,14 @@
 import type { AssignedTask } from '../contract/peers/session.js'
 import type { ContainerNames } from '../drivers/container-names.js'
 import type { Unit } from '../drivers/driver.js'
-import type { RouteUpdate, ServiceVariable } from '../model/catalog.js'
+import type { CatalogUpdate, ServiceVariable } from '../model/catalog.js'
 import { variableOf } from '../model/port.js'
 
 /** Carries connections to the tasks of this node. For each task the calls come in the order below; any but `close` may be skipped. */
 export interface TaskTraffic {
   readonly names?: TaskNames
   /** Called before the assignments that came in the same message are applied. */
-  setRoutes(update: RouteUpdate): void
+  updateCatalog(update: CatalogUpdate): void
   /** Returns the number on which the task shall listen, for each of its ports. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
   reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]>
   /** The task runs and may get connections. */

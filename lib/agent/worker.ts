@@ -6,7 +6,7 @@ import type { Random } from '../base/random.js'
 import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../contract/peers/session.js'
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
-import { noRoutes } from '../model/catalog.js'
+import { emptyCatalog } from '../model/catalog.js'
 import { effectiveHealth } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
 import { addResources, noResources, type Resources } from '../model/resources.js'
@@ -140,8 +140,8 @@ export class Worker {
   async apply(assignments: Assignments): Promise<void> {
     if (this.#closing) return
     this.#applyPayloads(assignments)
-    const { type, set, remove, routes = type === 'complete' ? noRoutes : undefined } = assignments
-    if (routes !== undefined) this.#options.traffic?.setRoutes(routes)
+    const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
+    if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     await inTurns(set, (some) => this.#assign(some))
     if (this.#closing) return
     if (type === 'complete') {

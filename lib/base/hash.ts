@@ -1,4 +1,4 @@
-/** FNV-1a over a text; the same on every machine. */
+/** FNV-1a over a text; the same on every host. */
 export function hashText(text: string, seed = 0x811c9dc5): number {
   let hash = seed
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)

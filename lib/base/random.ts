@@ -1,7 +1,7 @@
 /** An injectable source of random numbers, uniform in [0, 1). */
 export type Random = () => number
 
-/** A small seeded generator (mulberry32): the same seed gives the same run, on every machine. */
+/** A small seeded generator (mulberry32): the same seed gives the same run, on every host. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0
   return () => {

@@ -26,7 +26,7 @@ export function addEngineFlags(command: Command): Command {
     .optionsGroup('Options:')
 }
 
-/** Adds the docker driver to the default drivers if this machine has an engine. */
+/** Adds the docker driver to the default drivers if this host has an engine. */
 export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
   const { allowPrivileged = false, addressPool: addressPools } = flags
   const socket = flags.docker ?? world.findEngine?.()

@@ -62,7 +62,7 @@ export interface CliWorld {
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
   onSignal(heard: (signal: CliSignal, count: number) => void): () => void
   connect(url: string, o: { readonly signal: AbortSignal; readonly discover?: boolean }): Promise<Cluster & AsyncDisposable>
-  /** The socket of this machine's Docker engine, if there is one. */
+  /** The socket of this host's Docker engine, if there is one. */
   findEngine?(): string | undefined
   createPeer(options: PeerOptions): Promise<PeerHandle>
   /** Whether the control file can be kept on a memory file system. If not, a peer with a passphrase writes no control file. */

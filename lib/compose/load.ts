@@ -1,4 +1,4 @@
-/** Loads a stack from this machine. Only here does the loader meet the disk, standard input and the working directory. */
+/** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
 import { refuseUnknown } from '../model/options.js'
 import type { ReadFile } from './contents.js'
 import type { Environment } from './interpolate.js'

@@ -98,7 +98,7 @@ export interface Cluster extends Topics, Coordination {
   events(o?: EventOptions): AsyncIterable<ClusterEvent>
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
-  /** The join string for the next machine. */
+  /** The join string for the next host. */
   invite(role: NodeRole, o?: Call): Promise<string>
   /** The feature level, which an upgrade raises. */
   readonly level: Level

@@ -10,7 +10,7 @@ import type { List } from './objects.js'
 import { bytes, count, labels, nothing, shortText, spec } from './schemas.js'
 
 export interface BuildSpec extends BuildSettings {
-  /** A directory on the caller's machine, or the files themselves by their relative paths. Then no disk is read. */
+  /** A directory on the caller's host, or the files themselves by their relative paths. Then no disk is read. */
   readonly context: string | Readonly<Record<string, string | Uint8Array>>
   /** The text of a Dockerfile, instead of a file. */
   readonly dockerfileInline?: string | undefined

@@ -42,11 +42,11 @@ export interface Node extends Meta {
 }
 
 /**
- * A node's report on its machine and process. It is sent once a minute, and after a change of 10% (at most every 10 s). The
+ * A node's report on its host and process. It is sent once a minute, and after a change of 10% (at most every 10 s). The
  * scheduler does not use it.
  */
 export interface NodeLoad {
-  /** Used part of the machine's CPU, 0..1, a moving average over some seconds. */
+  /** Used part of the host's CPU, 0..1, a moving average over some seconds. */
   readonly cpu: number
   /** The memory that is free on the node. */
   readonly memoryFreeBytes: number

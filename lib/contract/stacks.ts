@@ -60,7 +60,7 @@ export interface Stacks {
   remove(name: string | readonly string[], o?: RemoveStackOptions): Promise<RemovedStack>
 }
 
-/** Where a stack comes from: files on this machine, a text, or the result of `loadStack` or `loadStackText` of `skein/compose`. */
+/** Where a stack comes from: files on this host, a text, or the result of `loadStack` or `loadStackText` of `skein/compose`. */
 export type StackSource = StackFromFiles | StackFromText | { readonly loaded: LoadedStack }
 
 /** Files that you trust. They may name any other file that this process can read. */

@@ -1,8 +1,8 @@
 import { hashText, mix } from '../base/hash.js'
 import type { Random } from '../base/random.js'
-import type { TaskRoute } from '../model/catalog.js'
+import type { CatalogTask } from '../model/catalog.js'
 import type { Balance } from '../model/port.js'
-import type { RouteTable } from './catalog.js'
+import type { Catalog } from './catalog.js'
 
 export interface Choice {
   /** Service id. */
@@ -17,7 +17,7 @@ export interface Choice {
 export class Balancer {
   /** Nodes that the failure detector does not consider alive. */
   silentNodes: ReadonlySet<string> = new Set()
-  readonly #routes: RouteTable
+  readonly #catalog: Catalog
   readonly #random: Random
   readonly #busy = new Map<string, number>()
   readonly #avoidedUntilMs = new Map<string, number>()
@@ -25,16 +25,16 @@ export class Balancer {
   /** The next position for round robin, by service. */
   readonly #turns = new Map<string, number>()
 
-  constructor(routes: RouteTable, random: Random) {
-    this.#routes = routes
+  constructor(catalog: Catalog, random: Random) {
+    this.#catalog = catalog
     this.#random = random
-    routes.observe(({ removed }) => {
+    catalog.observe(({ removed }) => {
       for (const id of removed) for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns]) each.delete(id)
     })
   }
 
   /** @param tried Ids of tasks to leave out. */
-  pick({ service, balance, source = '' }: Choice, nowMs: number, tried?: ReadonlySet<string>): TaskRoute | undefined {
+  pick({ service, balance, source = '' }: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
     const tasks = this.#candidates(service, nowMs, tried)
     if (tasks.length <= 1) return tasks[0]
     if (balance === 'source') return bySource(tasks, source)
@@ -49,27 +49,27 @@ export class Balancer {
   }
 
   avoid(task: string, untilMs: number): void {
-    if (this.#routes.task(task) !== undefined && !this.isAvoided(task, untilMs)) this.#avoidedUntilMs.set(task, untilMs)
+    if (this.#catalog.task(task) !== undefined && !this.isAvoided(task, untilMs)) this.#avoidedUntilMs.set(task, untilMs)
   }
 
   isAvoided(task: string, nowMs: number): boolean {
     return (this.#avoidedUntilMs.get(task) ?? 0) > nowMs
   }
 
-  /** Never picks this task again. Its node reports a drain before the routes do, and also while the managers are away. */
+  /** Never picks this task again. Its node reports a drain before the catalog does, and also while the managers are away. */
   withdraw(task: string): void {
-    if (this.#routes.task(task) !== undefined) this.#withdrawn.add(task)
+    if (this.#catalog.task(task) !== undefined) this.#withdrawn.add(task)
   }
 
   /** Whether the task may get new work, also on a connection that is already open. */
   isOffered(task: string): boolean {
-    const route = this.#routes.task(task)
-    if (route?.isFailing && !this.#routes.ready(route.service).includes(route)) return false
-    return route?.state === 'ready' && !this.#withdrawn.has(task)
+    const entry = this.#catalog.task(task)
+    if (entry?.isFailing && !this.#catalog.ready(entry.service).includes(entry)) return false
+    return entry?.state === 'ready' && !this.#withdrawn.has(task)
   }
 
-  #candidates(service: string, nowMs: number, tried: ReadonlySet<string> | undefined): readonly TaskRoute[] {
-    const ready = this.#routes.ready(service)
+  #candidates(service: string, nowMs: number, tried: ReadonlySet<string> | undefined): readonly CatalogTask[] {
+    const ready = this.#catalog.ready(service)
     for (const [id, untilMs] of this.#avoidedUntilMs) if (untilMs <= nowMs) this.#avoidedUntilMs.delete(id)
     if ((tried?.size ?? 0) + this.#withdrawn.size + this.#avoidedUntilMs.size + this.silentNodes.size === 0) return ready
     const allowed = ready.filter(({ id }) => !this.#withdrawn.has(id) && tried?.has(id) !== true)
@@ -78,23 +78,23 @@ export class Balancer {
     return [preferred, alive].find((tasks) => tasks.length > 0) ?? allowed
   }
 
-  #nextInTurn(service: string, tasks: readonly TaskRoute[]): TaskRoute | undefined {
+  #nextInTurn(service: string, tasks: readonly CatalogTask[]): CatalogTask | undefined {
     const turn = this.#turns.get(service) ?? 0
     this.#turns.set(service, turn + 1)
     return tasks[turn % tasks.length]
   }
 
   /** With two random choices, nodes that count only their own connections do not all rush to the same task. */
-  #lessBusyOfTwo(tasks: readonly TaskRoute[]): TaskRoute {
+  #lessBusyOfTwo(tasks: readonly CatalogTask[]): CatalogTask {
     const first = Math.floor(this.#random() * tasks.length)
     const second = (first + 1 + Math.floor(this.#random() * (tasks.length - 1))) % tasks.length
-    const [a, b] = [tasks[first] as TaskRoute, tasks[second] as TaskRoute]
+    const [a, b] = [tasks[first] as CatalogTask, tasks[second] as CatalogTask]
     return (this.#busy.get(b.id) ?? 0) < (this.#busy.get(a.id) ?? 0) ? b : a
   }
 }
 
 /** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */
-function bySource(tasks: readonly TaskRoute[], source: string): TaskRoute {
+function bySource(tasks: readonly CatalogTask[], source: string): CatalogTask {
   // A listener on all addresses sees an IPv4 client in its IPv6 form.
   const seed = hashText(source.replace(/^::ffff:/, ''))
   const weighed = tasks.map((task) => ({ task, weight: mix(hashText(task.id, seed)) }))

@@ -1,26 +1,26 @@
-import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/catalog.js'
+import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 
-/** A node's copy of the routes. It stays as it is while no manager can be reached. */
-export class RouteTable {
-  readonly #services = new Map<string, ServiceRoute>()
-  readonly #tasks = new Map<string, TaskRoute>()
-  readonly #tasksByService = new Map<string, Map<string, TaskRoute>>()
+/** A node's copy of the catalog. It stays as it is while no manager can be reached. */
+export class Catalog {
+  readonly #services = new Map<string, CatalogService>()
+  readonly #tasks = new Map<string, CatalogTask>()
+  readonly #tasksByService = new Map<string, Map<string, CatalogTask>>()
   /** Caches `ready`, which is called for every connection. */
-  readonly #ready = new Map<string, readonly TaskRoute[]>()
-  readonly #observers = new Set<(update: RouteUpdate) => void>()
+  readonly #ready = new Map<string, readonly CatalogTask[]>()
+  readonly #observers = new Set<(update: CatalogUpdate) => void>()
   /** Caches `named`. */
-  #byName: Map<string, ServiceRoute> | undefined
+  #byName: Map<string, CatalogService> | undefined
 
-  apply(update: RouteUpdate): void {
+  apply(update: CatalogUpdate): void {
     const removed = update.isComplete ? this.#missingFrom(update) : update.removed
     if (update.services.length > 0 || removed.some((id) => this.#services.has(id))) this.#byName = undefined
     for (const id of removed) this.#remove(id)
     for (const service of update.services) this.#services.set(service.id, service)
     for (const task of update.tasks) {
       this.#tasks.set(task.id, task)
-      const siblings = this.#tasksByService.get(task.service) ?? new Map<string, TaskRoute>()
+      const siblings = this.#tasksByService.get(task.service) ?? new Map<string, CatalogTask>()
       this.#tasksByService.set(task.service, siblings.set(task.id, task))
       this.#ready.delete(task.service)
     }
@@ -28,40 +28,40 @@ export class RouteTable {
   }
 
   /** Calls `observer` after each update, with `removed` filled in for a complete update too. Returns an unsubscribe function. */
-  observe(observer: (update: RouteUpdate) => void): () => void {
+  observe(observer: (update: CatalogUpdate) => void): () => void {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
 
   /** The update that makes another table equal to this table. */
-  snapshot(): RouteUpdate {
+  snapshot(): CatalogUpdate {
     return { isComplete: true, services: this.services(), tasks: [...this.#tasks.values()], removed: [] }
   }
 
-  services(): readonly ServiceRoute[] {
+  services(): readonly CatalogService[] {
     return [...this.#services.values()]
   }
 
-  service(id: string): ServiceRoute | undefined {
+  service(id: string): CatalogService | undefined {
     return this.#services.get(id)
   }
 
   /** By `shop_web` or `web.shop`, in any case. */
-  named(name: string): ServiceRoute | undefined {
+  named(name: string): CatalogService | undefined {
     this.#byName ??= new Map(this.services().flatMap((service) => fullNamesOf(service).map((each) => [each, service])))
     return this.#byName.get(name.toLowerCase())
   }
 
-  task(id: string): TaskRoute | undefined {
+  task(id: string): CatalogTask | undefined {
     return this.#tasks.get(id)
   }
 
-  tasksOf(service: string): readonly TaskRoute[] {
+  tasksOf(service: string): readonly CatalogTask[] {
     return [...(this.#tasksByService.get(service)?.values() ?? [])]
   }
 
   /** The tasks of a service that may get new connections. */
-  ready(service: string): readonly TaskRoute[] {
+  ready(service: string): readonly CatalogTask[] {
     const ready =
       this.#ready.get(service) ??
       preferHealthy(
@@ -72,7 +72,7 @@ export class RouteTable {
     return ready
   }
 
-  #missingFrom({ services, tasks }: RouteUpdate): readonly string[] {
+  #missingFrom({ services, tasks }: CatalogUpdate): readonly string[] {
     const kept = new Set([...services, ...tasks].map(({ id }) => id))
     return [...this.#services.keys(), ...this.#tasks.keys()].filter((id) => !kept.has(id))
   }

@@ -1,12 +1,12 @@
 /**
- * Turns the rows that nodes gossip about their own tasks into the endpoints that an app lists. Proxies use the leader's routes
- * instead (`RouteTable`): a route reaches a task through its node's proxy, and an endpoint is an address that the app dials itself.
+ * Turns the rows that nodes gossip about their own tasks into the endpoints that an app lists. Proxies use the leader's catalog
+ * instead: it leads to a task through its node's proxy, whereas an endpoint is an address that the app dials itself.
  */
 import type { Endpoint, EndpointChange, EndpointFilter } from '../contract/networks.js'
 import type { EndpointRow } from '../contract/peers/endpoint-rows.js'
 import type { NetworkRef } from '../model/network.js'
 import { parseTaskId } from '../model/task.js'
-import type { RouteTable } from './catalog.js'
+import type { Catalog } from './catalog.js'
 import { preferHealthy } from './prefer-healthy.js'
 
 /** A row as the public view needs it. */
@@ -20,7 +20,7 @@ export interface HeldRow {
 
 export interface EndpointSources {
   /** The source of `Endpoint.published`. */
-  readonly routes: RouteTable | undefined
+  readonly catalog: Catalog | undefined
   /** Whether the row's node may get connections. */
   readonly isUsable: (row: HeldRow) => boolean
 }
@@ -29,14 +29,14 @@ export interface EndpointSources {
 export function endpointsOf(
   rows: Iterable<HeldRow>,
   filter: EndpointFilter,
-  { routes, isUsable }: EndpointSources,
+  { catalog, isUsable }: EndpointSources,
 ): readonly Endpoint[] {
   const found = new Map<string, Endpoint>()
   for (const row of rows) {
     const task = parseTaskId(row.task)
     if (task === undefined || !isAskedFor(filter, task.service, row)) continue
     const key = endpointKey(row.owner, row.task)
-    const published = routes?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
+    const published = catalog?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
     const endpoint = merged(found.get(key), row, task, isUsable(row))
     found.set(key, published.length === 0 ? endpoint : { ...endpoint, published })
   }

@@ -1,11 +1,11 @@
 /**
  * discovery: finds the tasks of a service and chooses among them. Pure.
  *
- * May import: base, model, contract. Must never know: sockets, timers, how routes and rows arrive.
+ * May import: base, model, contract. Must never know: sockets, timers, how the catalog and rows arrive.
  * @module
  */
 export { Balancer, type Choice } from './balancer.js'
-export { RouteTable } from './catalog.js'
+export { Catalog } from './catalog.js'
 export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow } from './endpoints.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'

@@ -1,6 +1,6 @@
 /** Decides which SKEIN_SVC_ variables a task gets. Pure. */
 
-import type { ServiceRoute, ServiceVariable } from '../model/catalog.js'
+import type { CatalogService, ServiceVariable } from '../model/catalog.js'
 import type { NetworkRef } from '../model/network.js'
 import { shortNameOf } from './service-names.js'
 
@@ -9,8 +9,8 @@ type Variable = Omit<ServiceVariable, 'localPort'>
 /** Each variable costs its node a listener. The task's own stack comes first. */
 const variablesMax = 256
 
-/** The stack of a service, which may have no route itself. Undefined if no service of that stack has a route. */
-export function stackOf(serviceName: string, services: readonly ServiceRoute[]): string | undefined {
+/** The stack of a service, which may itself be missing from the catalog. Undefined if all services of that stack are. */
+export function stackOf(serviceName: string, services: readonly CatalogService[]): string | undefined {
   const own = services.find(({ name }) => name === serviceName)
   if (own !== undefined) return own.stack
   const stacks = services.flatMap(({ stack }) => (stack !== undefined && serviceName.startsWith(`${stack}_`) ? stack : []))
@@ -20,7 +20,7 @@ export function stackOf(serviceName: string, services: readonly ServiceRoute[]):
 export function variablesFor(
   serviceName: string,
   networks: readonly NetworkRef[],
-  services: readonly ServiceRoute[],
+  services: readonly CatalogService[],
 ): readonly Variable[] {
   const stack = stackOf(serviceName, services)
   const visible = services
@@ -34,7 +34,7 @@ export function variablesFor(
 }
 
 /** Named ports come last, so that the port `admin` of `web` never hides the service `web-admin`. */
-function variablesOf(services: readonly ServiceRoute[], nameOf: (service: ServiceRoute) => string): readonly Variable[] {
+function variablesOf(services: readonly CatalogService[], nameOf: (service: CatalogService) => string): readonly Variable[] {
   const variable = (name: string): string => `SKEIN_SVC_${name.toUpperCase().replace(/\W/g, '_')}`
   const ports = services.flatMap((service) =>
     service.ports.filter(({ protocol }) => protocol === 'tcp').map(({ name }) => ({ service, portName: name })),

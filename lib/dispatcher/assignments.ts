@@ -5,7 +5,7 @@
 
 import { assert } from '../base/assert.js'
 import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../contract/peers/session.js'
-import type { RouteUpdate } from '../model/catalog.js'
+import type { CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import type { PayloadKind } from '../model/payload.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
@@ -24,7 +24,7 @@ type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 
 export class AssignmentFeed {
   readonly #node: string
   readonly #open: OpenSecret
-  readonly #nextRoutes: () => RouteUpdate | undefined
+  readonly #nextCatalogUpdate: () => CatalogUpdate | undefined
   /** The desired state last sent, by task id. No other field that the worker needs ever changes. */
   readonly #sent = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
@@ -32,10 +32,10 @@ export class AssignmentFeed {
   #managersSent = ''
   #sequence = 0
 
-  constructor(node: string, open: OpenSecret = () => undefined, nextRoutes = (): RouteUpdate | undefined => undefined) {
+  constructor(node: string, open: OpenSecret = () => undefined, nextCatalogUpdate = (): CatalogUpdate | undefined => undefined) {
     this.#node = node
     this.#open = open
-    this.#nextRoutes = nextRoutes
+    this.#nextCatalogUpdate = nextCatalogUpdate
   }
 
   /** The full set of assignments. The worker stops and forgets any task that is not in it. */
@@ -46,7 +46,7 @@ export class AssignmentFeed {
     this.#managersSent = JSON.stringify(managers)
     this.#sequence = 1
     const set = [...view.tasksOfNode(this.#node)].map((task) => this.#tell(view, task))
-    const updates = { ...this.#payloadUpdates(view), ...this.#routeUpdate() }
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate() }
     return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
   }
 
@@ -65,7 +65,7 @@ export class AssignmentFeed {
     }
     for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
-    const updates = { ...this.#payloadUpdates(view), ...this.#routeUpdate() }
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate() }
     const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
     if (isQuiet && newManagers === undefined) return undefined
     const appliesTo = this.#sequence++
@@ -116,8 +116,8 @@ export class AssignmentFeed {
     }
   }
 
-  #routeUpdate(): Pick<Assignments, 'routes'> {
-    const routes = this.#nextRoutes()
+  #catalogUpdate(): Pick<Assignments, 'routes'> {
+    const routes = this.#nextCatalogUpdate()
     return routes === undefined ? {} : { routes }
   }
 

@@ -1,8 +1,8 @@
-/** Derives the routes from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
+/** Derives the catalog from the tables, once for all workers. The cost follows the changes, not the size of the cluster. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
-import type { RouteUpdate, ServiceRoute, TaskRoute } from '../model/catalog.js'
+import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import { isFailing } from '../model/health.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -16,9 +16,9 @@ import type { OpenSecret } from './assignments.js'
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
 
-export class RouteSource {
-  readonly #services = new Map<string, ServiceRoute>()
-  readonly #tasks = new Map<string, TaskRoute>()
+export class CatalogSource {
+  readonly #services = new Map<string, CatalogService>()
+  readonly #tasks = new Map<string, CatalogTask>()
   /** The ids of the latest changes, oldest first. The last one made `#version`. */
   #journal: string[] = []
   #version = 0
@@ -32,7 +32,7 @@ export class RouteSource {
     for (const { id } of view.services()) this.#readService(view, id)
   }
 
-  /** Returns whether a route changed. */
+  /** Returns whether an entry changed. */
   apply(view: View, changes: readonly Change[]): boolean {
     const before = this.#version
     for (const change of changes) {
@@ -49,15 +49,15 @@ export class RouteSource {
     return this.#services.size === 0
   }
 
-  /** Takes the ports that a task's node has chosen. They are not in the tables. Returns whether a route changed. */
+  /** Takes the ports that a task's node has chosen. They are not in the tables. Returns whether an entry changed. */
   setPorts({ task, node, ports }: Pick<Endpoint, 'task' | 'node' | 'ports'>): boolean {
-    const [route, before] = [this.#tasks.get(task), this.#version]
-    if (route?.node === node && ports.length > 0) this.#set(this.#tasks, task, { ...route, ports })
+    const [entry, before] = [this.#tasks.get(task), this.#version]
+    if (entry?.node === node && ports.length > 0) this.#set(this.#tasks, task, { ...entry, ports })
     return this.#version > before
   }
 
-  /** Returns a function for one worker. Each call gives what has changed since the previous call, starting from no routes. */
-  reader(): () => RouteUpdate | undefined {
+  /** Returns a function for one worker. Each call gives what has changed since the previous call, starting from an empty catalog. */
+  reader(): () => CatalogUpdate | undefined {
     let sent: number | undefined
     return () => {
       const update = sent === undefined && this.#services.size === 0 ? undefined : this.#since(sent)
@@ -66,7 +66,7 @@ export class RouteSource {
     }
   }
 
-  #since(version = Number.NEGATIVE_INFINITY): RouteUpdate | undefined {
+  #since(version = Number.NEGATIVE_INFINITY): CatalogUpdate | undefined {
     const behind = this.#version - version
     if (behind === 0) return undefined
     if (behind > this.#journal.length)
@@ -82,29 +82,29 @@ export class RouteSource {
 
   #readService(view: View, id: string): void {
     const wasRouted = this.#services.has(id)
-    const route = serviceRouteOf(view, id)
-    this.#set(this.#services, id, route && { ...route, ...httpOf(view, id, this.#open) })
+    const entry = serviceEntryOf(view, id)
+    this.#set(this.#services, id, entry && { ...entry, ...httpOf(view, id, this.#open) })
     if (wasRouted !== this.#services.has(id)) for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
   #readTask(view: View, changed: Task): void {
     const task = this.#services.has(changed.service) ? view.task(changed.handle) : undefined
-    const route = task && taskRouteOf(view, task)
-    const ports = route && this.#tasks.get(route.id)?.ports
-    this.#set(this.#tasks, taskId(changed), route && { ...route, ...(ports && { ports }) })
+    const entry = task && taskEntryOf(view, task)
+    const ports = entry && this.#tasks.get(entry.id)?.ports
+    this.#set(this.#tasks, taskId(changed), entry && { ...entry, ...(ports && { ports }) })
   }
 
-  #set<Route>(routes: Map<string, Route>, id: string, route: Route | undefined): void {
-    if (isDeepStrictEqual(routes.get(id), route)) return
-    if (route === undefined) routes.delete(id)
-    else routes.set(id, route)
+  #set<Entry>(entries: Map<string, Entry>, id: string, entry: Entry | undefined): void {
+    if (isDeepStrictEqual(entries.get(id), entry)) return
+    if (entry === undefined) entries.delete(id)
+    else entries.set(id, entry)
     this.#version++
     if (this.#journal.push(id) > journalMax) this.#journal = this.#journal.slice(journalMax / 2)
   }
 }
 
 /** A container may listen on any port of its own address. Other tasks are reached only on the ports that they declare. */
-function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
+function serviceEntryOf(view: View, id: string): CatalogService | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (spec === undefined || (spec.ports === undefined && !isContainer(spec.task))) return undefined
@@ -112,12 +112,12 @@ function serviceRouteOf(view: View, id: string): ServiceRoute | undefined {
   return { id, name, ...otherNamesOf(spec), networks: task.networks, ports, ...(drainMs !== undefined && { drainMs }) }
 }
 
-function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<ServiceRoute, 'stack' | 'aliases'> {
+function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<CatalogService, 'stack' | 'aliases'> {
   const [stack, aliases] = [labels[stackLabel], task.container?.aliases]
   return { ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }), ...(aliases && { aliases }) }
 }
 
-function httpOf(view: View, id: string, open: OpenSecret): Pick<ServiceRoute, 'routes' | 'certificates'> {
+function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates'> {
   const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
   if (routes === undefined) return {}
   const hostsByPem = new Map<string, readonly string[]>()
@@ -128,7 +128,7 @@ function httpOf(view: View, id: string, open: OpenSecret): Pick<ServiceRoute, 'r
   return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })) }
 }
 
-function taskRouteOf(view: View, task: Task): TaskRoute | undefined {
+function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
   const node = task.node === undefined ? undefined : view.node(task.node)
   if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
   return {
@@ -141,7 +141,7 @@ function taskRouteOf(view: View, task: Task): TaskRoute | undefined {
   }
 }
 
-function stateOf(task: Task): TaskRoute['state'] {
+function stateOf(task: Task): CatalogTask['state'] {
   if (rank(task.desired) > rank('running')) return 'draining'
   return task.observed === 'running' ? 'ready' : 'starting'
 }

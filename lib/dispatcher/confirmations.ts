@@ -10,7 +10,7 @@ export interface ConfirmationsWorld {
   dial(address: string): Promise<DialFinding>
   /** Where the node listens; undefined or '' when that is not known. */
   address(node: string): string | undefined
-  /** Called when the node's machine refuses the connection. */
+  /** Called when the node's host refuses the connection. */
   refused(node: string): void
 }
 

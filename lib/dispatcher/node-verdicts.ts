@@ -2,7 +2,7 @@
  * Decides the state of each node from the leader's current evidence. Pure and stateless: once the changes are applied a second
  * run finds none, and a new leader reaches the same result from the same evidence.
  *
- * - A node is down within a second if its link ended and its machine then refused a connection.
+ * - A node is down within a second if its link ended and its host then refused a connection.
  * - A node that two members report as failed is down after `lostAfterMs` of silence, so it survives a short partition.
  * - Silence alone makes a node degraded: it keeps its tasks but gets no new ones. After the pause tolerance the node is down.
  * - The brake: if a third of the nodes fall silent together, the leader itself may be partitioned, so no task moves for `holdMs`.
@@ -15,11 +15,11 @@ import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './he
 
 /** A node's state according to SWIM membership. Times are on the local clock. */
 export interface Member {
-  /** `degraded` means that the machine responds but the process does not. */
+  /** `degraded` means that the host responds but the process does not. */
   readonly state: 'alive' | 'degraded' | 'suspect' | 'failed' | 'left'
   /** The number of members that reported this state. */
   readonly accusers: number
-  /** True if the node's machine refused a connection. */
+  /** True if the node's host refused a connection. */
   readonly isRefused: boolean
   readonly sinceMs: number
   /** When a message last arrived from the member itself, on any channel. */
@@ -56,7 +56,7 @@ export interface VerdictView {
   readonly listenUntilMs: number
 }
 
-export interface Verdict {
+export interface NodeVerdict {
   readonly node: string
   readonly state: NodeState
   readonly message: string
@@ -64,7 +64,7 @@ export interface Verdict {
 
 export interface Verdicts {
   /** Nodes whose record must change, in the order of the view. */
-  readonly changes: readonly Verdict[]
+  readonly changes: readonly NodeVerdict[]
   /** When the result would change even without new evidence. */
   readonly wakeAtMs: number | undefined
   /** Nodes that would be down without the brake. */
@@ -124,7 +124,7 @@ export function judgeNodes({ nodes, signs, settings, nowMs, listenUntilMs }: Ver
   const areTogether = silent >= brakeNodesMin && silent * brakeOneIn >= up
   // Held nodes stay held while others return. Otherwise the last few would fall below the threshold and be marked down.
   const holdUntilMs = { all: areTogether ? lastSilentMs + holdMs : Number.NEGATIVE_INFINITY, held: lastHeldMs + holdMs }
-  const changes: Verdict[] = []
+  const changes: NodeVerdict[] = []
   const held: string[] = []
   let wakeAtMs: number | undefined
   for (const { node, found } of findings) {
@@ -196,7 +196,7 @@ function findingOf(given: Signs, settings: HeartbeatSettings, nowMs: number, lis
   const quiet = silenceOf(signs, settings, nowMs)
   const nextMs = earlier(deadAtMs, quiet.nextMs)
   if (member?.state === 'failed' && !isHeardSince(member.sinceMs)) {
-    // Several accusers rule out a fault of the leader's own link. The brake still applies unless the machine refused a dial.
+    // Several accusers rule out a fault of the leader's own link. The brake still applies unless the host refused a dial.
     const atMs = member.isRefused ? member.sinceMs + settings.heartbeatMs : lostAtMs(signs, member, settings)
     const isCredible = member.accusers >= 2
     if (isCredible && nowMs >= atMs) return { state: 'down', message: messages.failed, isSilence: !member.isRefused, nextMs }
@@ -216,7 +216,7 @@ function lostAtMs({ session, silentFromMs }: Signs, member: Member, settings: He
   return Math.max(member.sinceMs + settledMs, member.heardMs + lostAfterMs(settings), silentFromMs + patienceMs)
 }
 
-/** When the node's process counts as dead, if its machine refused a connection and the node has not made contact since. */
+/** When the node's process counts as dead, if its host refused a connection and the node has not made contact since. */
 function deathAtMs(
   { session, silentFromMs, ended, member }: Signs,
   settings: HeartbeatSettings,

@@ -75,7 +75,7 @@ export class Sessions {
     entry.ended = { evidence, atMs: nowMs, isConfirmed: evidence === 'refused' }
   }
 
-  /** Records that the node's machine refused a connection after the link ended. */
+  /** Records that the node's host refused a connection after the link ended. */
   confirm(node: string): void {
     const entry = this.#entries.get(node)
     if (entry?.ended !== undefined) entry.ended = { ...entry.ended, isConfirmed: true }

@@ -27,7 +27,7 @@ import type { Op } from '../store/command.js'
 import type { Change, Store } from '../store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
-import { RouteSource } from './catalog-source.js'
+import { CatalogSource } from './catalog-source.js'
 import type { DialFinding } from './confirmations.js'
 import { Contacts } from './contacts.js'
 import { beatPeriodMs, type HeartbeatSettings } from './heartbeat.js'
@@ -58,7 +58,7 @@ export interface DispatcherWorld {
   readonly openSecret?: OpenSecret | undefined
   /** Task states that workers gossip. If omitted, states arrive only through sessions. */
   readonly rows?: Rows<TaskRow> | undefined
-  /** The source of `TaskRoute.ports`. */
+  /** The source of `CatalogTask.ports`. */
   readonly watchEndpoints?: Endpoints['watch'] | undefined
 }
 
@@ -78,7 +78,7 @@ const messageLengthMax = 300
 /** Descriptions are large; this many fit one command. */
 const nodesPerProposal = 100
 
-/** Changes of routes within this time reach the workers in one message. Every such message goes to every node. */
+/** Changes of the catalog within this time reach the workers in one message. Every such message goes to every node. */
 const routesMs = 25
 
 const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
@@ -102,8 +102,8 @@ export class Term {
     { readonly session: string; readonly description: NodeDescription; readonly level: number }
   >()
   readonly #ending = new AbortController()
-  readonly #routes = new RouteSource((id) => this.#world.openSecret?.(id))
-  #cancelRoutes: (() => void) | undefined
+  readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
+  #cancelCatalog: (() => void) | undefined
   #followsPorts = false
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
@@ -155,7 +155,7 @@ export class Term {
     this.#nodes.add(unheard).catch(() => {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
-    this.#routes.begin(store.view())
+    this.#catalog.begin(store.view())
     void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
@@ -167,7 +167,7 @@ export class Term {
   async end(): Promise<void> {
     this.#ending.abort()
     for (const cleanup of this.#cleanups.splice(0)) cleanup()
-    this.#cancelRoutes?.()
+    this.#cancelCatalog?.()
     this.#watch.end()
     this.#awake.stop()
     this.#confirmation?.end()
@@ -258,7 +258,7 @@ export class Term {
   /** If the agent opens a second stream for the session, the first stream ends. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
-    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#routes.reader())
+    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader())
     const stream: Stream = { session, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
@@ -370,22 +370,22 @@ export class Term {
       if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
     }
     for (const node of touched) this.#wake(node)
-    if (this.#routes.apply(this.#world.store.view(), changes)) this.#sendRoutesSoon()
+    if (this.#catalog.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
   }
 
-  /** Begins with the first route, so that a cluster without routes does not pay for the watch. */
+  /** Begins with the catalog's first entry, so that a cluster without ports does not pay for the watch. */
   async #followPorts(): Promise<void> {
-    if (this.#followsPorts || this.#routes.isEmpty) return
+    if (this.#followsPorts || this.#catalog.isEmpty) return
     this.#followsPorts = true
     const { signal } = this.#ending
     for await (const changes of this.#world.watchEndpoints?.({ signal }) ?? [])
-      for (const { next } of changes) if (next && !signal.aborted && this.#routes.setPorts(next)) this.#sendRoutesSoon()
+      for (const { next } of changes) if (next && !signal.aborted && this.#catalog.setPorts(next)) this.#sendCatalogSoon()
   }
 
-  #sendRoutesSoon(): void {
+  #sendCatalogSoon(): void {
     void this.#followPorts()
-    this.#cancelRoutes ??= this.#world.clock.after(routesMs, () => {
-      this.#cancelRoutes = undefined
+    this.#cancelCatalog ??= this.#world.clock.after(routesMs, () => {
+      this.#cancelCatalog = undefined
       for (const node of this.#streams.keys()) this.#wake(node)
     })
   }

@@ -21,7 +21,7 @@ export interface RuntimeDriver {
   attach?(host: DriverHost): void
   /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */
   status?(): DriverStatus
-  /** What this driver can offer on this machine. */
+  /** What this driver can offer on this host. */
   describe(): Promise<DriverDescription>
   /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`. */
   prepare(task: Assigned, signal: AbortSignal): Promise<Unit>

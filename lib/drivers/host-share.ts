@@ -1,5 +1,5 @@
 /**
- * The CPUs and memory available to this process. In a container the limits come from cgroups v1 or v2, not from the machine.
+ * The CPUs and memory available to this process. In a container the limits come from cgroups v1 or v2, not from the host.
  * Node's own figures are not enough: before version 22 they ignore the CPU limit.
  * Source: docs.kernel.org, admin-guide/cgroup-v2, admin-guide/cgroup-v1/memory, scheduler/sched-bwc.
  */
@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism, freemem, totalmem } from 'node:os'
 import { posix } from 'node:path'
 
-export interface MachineShare {
+export interface HostShare {
   /** May be a fraction. */
   readonly cpus: number
   readonly memoryBytes: number
@@ -18,35 +18,34 @@ export interface MachineShare {
 export type ReadText = (path: string) => string | undefined
 
 /** Reads the current values on every call. */
-export function machineShare(): MachineShare {
-  const machine = { cpus: availableParallelism(), memoryBytes: totalmem(), memoryFreeBytes: freemem() }
-  return process.platform === 'linux' ? limitedShare(machine, readText) : machine
+export function hostShare(): HostShare {
+  const host = { cpus: availableParallelism(), memoryBytes: totalmem(), memoryFreeBytes: freemem() }
+  return process.platform === 'linux' ? limitedShare(host, readText) : host
 }
 
 /** Readings between two searches for limits. A search opens dozens of files, and limits rarely change. */
 const readingsPerSearch = 60
 
 /** Returns a cheap function for repeated readings of `memoryFreeBytes`. It reads only the cgroups that limit memory. */
-export function freeMemoryGauge(machine = { totalmem, freemem }, read: ReadText = readText): () => number {
+export function freeMemoryGauge(host = { totalmem, freemem }, read: ReadText = readText): () => number {
   let limiting: readonly string[] = []
   let readings = 0
-  const isLimiting = (dir: string): boolean =>
-    (memoryLimit(dir, read).memoryBytes ?? Number.POSITIVE_INFINITY) < machine.totalmem()
+  const isLimiting = (dir: string): boolean => (memoryLimit(dir, read).memoryBytes ?? Number.POSITIVE_INFINITY) < host.totalmem()
   return () => {
     if (readings++ % readingsPerSearch === 0) limiting = groupDirs(read).filter(isLimiting)
-    return Math.max(0, Math.min(machine.freemem(), ...limiting.flatMap((dir) => memoryLimit(dir, read).memoryFreeBytes ?? [])))
+    return Math.max(0, Math.min(host.freemem(), ...limiting.flatMap((dir) => memoryLimit(dir, read).memoryFreeBytes ?? [])))
   }
 }
 
-/** The minimum of the machine's resources and the limits of all cgroups that contain this process. */
-export function limitedShare(machine: MachineShare, read: ReadText): MachineShare {
+/** The minimum of the host's resources and the limits of all cgroups that contain this process. */
+export function limitedShare(host: HostShare, read: ReadText): HostShare {
   const limits = groupDirs(read).flatMap((dir) => [memoryLimit(dir, read), cpuLimit(dir, read)])
-  const least = (name: keyof MachineShare, first: number): number =>
+  const least = (name: keyof HostShare, first: number): number =>
     limits.reduce((found, limit) => Math.min(found, limit[name] ?? first), first)
   return {
-    cpus: least('cpus', cpusAllowed(read) ?? machine.cpus),
-    memoryBytes: least('memoryBytes', machine.memoryBytes),
-    memoryFreeBytes: Math.max(0, least('memoryFreeBytes', machine.memoryFreeBytes)),
+    cpus: least('cpus', cpusAllowed(read) ?? host.cpus),
+    memoryBytes: least('memoryBytes', host.memoryBytes),
+    memoryFreeBytes: Math.max(0, least('memoryFreeBytes', host.memoryFreeBytes)),
   }
 }
 
@@ -93,7 +92,7 @@ function isWithin(path: string, root: string): boolean {
   return root === '/' || path === root || path.startsWith(`${root}/`)
 }
 
-type Limit = Partial<MachineShare>
+type Limit = Partial<HostShare>
 
 function memoryLimit(dir: string, read: ReadText): Limit {
   const numberIn = (name: string): number | undefined => number(read(posix.join(dir, name)))

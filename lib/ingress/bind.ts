@@ -24,7 +24,7 @@ export async function bindUdp(claim: PortClaim): Promise<UdpSocket> {
   } catch (error) {
     socket.close()
     if (claim.address !== undefined || isTaken(error)) throw error
-    return await bindUdp({ ...claim, address: '0.0.0.0' }) // this machine may have no IPv6
+    return await bindUdp({ ...claim, address: '0.0.0.0' }) // this host may have no IPv6
   }
 }
 

@@ -1,7 +1,7 @@
 /** Where a connection shall go. Apps and proxies both name destinations. */
 import type { Duplex } from 'node:stream'
 import { type Choice, findPort, type PortRef } from '../discovery/index.js'
-import type { ServiceRoute, ServiceVariable } from '../model/catalog.js'
+import type { CatalogService, ServiceVariable } from '../model/catalog.js'
 
 /**
  * What a connection carries. With `http`, the node that took the request closes the connection when it is no longer needed.
@@ -26,6 +26,6 @@ export interface LocalAddress extends Pick<ServiceVariable, 'service' | 'localPo
 }
 
 /** A port of a service, balanced as the service declares for that port. */
-export function destinationAt({ id, ports }: ServiceRoute, port: PortRef): Destination {
+export function destinationAt({ id, ports }: CatalogService, port: PortRef): Destination {
   return { service: id, port, balance: findPort(ports, port)?.balance }
 }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { holdMsMax } from '../model/http-route.js'
 import type { Destination } from './destination.js'
 
-/** A port of 127.0.0.1. The token keeps the machine's other users out. */
+/** A port of 127.0.0.1. The token keeps the host's other users out. */
 export interface Gateway {
   readonly port: number
   readonly token: string

@@ -1,7 +1,7 @@
 /**
  * ingress: carries connections from any node to the tasks of a service.
  *
- * - `peer/` runs in the peer. It holds the routes, reserves ports for tasks, and starts and watches the proxy.
+ * - `peer/` runs in the peer. It holds the catalog, reserves ports for tasks, and starts and watches the proxy.
  * - `proxy/` runs in the proxy's process. It listens, chooses a task, and passes the bytes, also through tunnels.
  * - `app/` runs for the app that embeds the peer: the clients of `peer.endpoints`, which connect to tasks or to the proxy.
  *

@@ -8,7 +8,7 @@ export interface Member {
   readonly state: string
 }
 
-export interface Surroundings {
+export interface OtherNodes {
   /** The address of ports that name none. Undefined means all addresses. */
   readonly publishAddress: string | undefined
   readonly silentNodes: ReadonlySet<string>
@@ -16,11 +16,11 @@ export interface Surroundings {
   readonly mustDial: ReadonlyMap<string, string>
 }
 
-export function surroundingsOf(
+export function otherNodesOf(
   self: { readonly id: string; readonly address: string },
   members: readonly Member[],
   publishAddress?: string,
-): Surroundings {
+): OtherNodes {
   const others = members.filter(({ id }) => id !== self.id).map((each) => ({ ...each, address: each.address ?? '' }))
   const dialled = self.address === '' ? others.filter(({ state, address }) => state === 'alive' && address !== '') : []
   return {
@@ -30,7 +30,7 @@ export function surroundingsOf(
   }
 }
 
-/** Peers on 127.0.0.1, 127.0.0.2 and so on stand for separate machines, so each publishes on its own address only. */
+/** Peers on 127.0.0.1, 127.0.0.2 and so on stand for separate hosts, so each publishes on its own address only. */
 function ownLoopback(address: string, others: readonly { readonly address: string }[]): string | undefined {
   if (!address.startsWith('127.')) return undefined
   const isNumbered = (each: string): boolean => each.startsWith('127.') && !each.startsWith('127.0.0.1:')

@@ -31,7 +31,7 @@ import { EventRecorder } from './keepers/event-recorder.js'
 import { ImageKeeper } from './keepers/image-keeper.js'
 import { KeyExpiry } from './keepers/key-expiry.js'
 import { KeyringKeeper } from './keepers/keyring-keeper.js'
-import { type Duty, Leadership } from './keepers/leadership.js'
+import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LevelKeeper } from './keepers/level-keeper.js'
 import { RootKeeper } from './keepers/root-keeper.js'
 import { VolumeKeeper } from './keepers/volume-keeper.js'
@@ -60,7 +60,7 @@ const foundAgainMs = 500
 /** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
-/** A manager always runs Raft and the replicated tables. It runs the duties only while it leads. */
+/** A manager always runs Raft and the replicated tables. It runs the keepers only while it leads. */
 export class Manager {
   readonly control: ControlServer
   readonly store: Store
@@ -100,8 +100,8 @@ export class Manager {
     this.links = links
     this.#founding = options.founding
     this.#leadership = new Leadership(
-      (term) => this.#duties(term),
-      (error) => options.logger.error({ error: messageOf(error) }, 'a duty failed'),
+      (term) => this.#keepers(term),
+      (error) => options.logger.error({ error: messageOf(error) }, 'a keeper failed'),
       (term) => this.#notifyLeader(options.node, term),
     )
     const { node, clock, pool, managers: known } = options
@@ -182,13 +182,13 @@ export class Manager {
     this.#firstElection.look()
   }
 
-  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its duties run. */
+  /** Calls `listener` when the leader changes or is lost. This manager is reported as leader only once its keepers run. */
   observeLeader(listener: (leader: string | undefined, term: number) => void): void {
     this.#leaderListeners.push(listener)
   }
 
   /**
-   * Stops the duties, transfers leadership if possible, then closes Raft and the store.
+   * Stops the keepers, transfers leadership if possible, then closes Raft and the store.
    * @param next `never` if this manager will not return, so that it also leaves the cluster.
    */
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
@@ -339,7 +339,7 @@ export class Manager {
     return this.leaderNode()
   }
 
-  /** Waits up to `waitMs` until workers can be served, either by this manager's duties or by a reachable leader. */
+  /** Waits up to `waitMs` until workers can be served, either by this manager's keepers or by a reachable leader. */
   async servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#o
     const endMs = clock.now() + waitMs
@@ -405,7 +405,7 @@ export class Manager {
     void this.#begin(term, this.#term.signal)
   }
 
-  /** Writes a new cluster's initial records, then starts the duties. A slow disk may need several attempts. Never rejects. */
+  /** Writes a new cluster's initial records, then starts the keepers. A slow disk may need several attempts. Never rejects. */
   async #begin(term: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -437,7 +437,7 @@ export class Manager {
     this.#founding = undefined
   }
 
-  #duties(term: number): readonly Duty[] {
+  #keepers(term: number): readonly Keeper[] {
     const { clock, random, logger, tickMs, electionTicks, votersWanted } = this.#o
     const dispatcher = new Dispatcher({
       store: this.store,
@@ -490,7 +490,7 @@ export class Manager {
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
       new ImageKeeper(this.store, clock, this.#engines),
-      ...this.#newCertificateDuties(),
+      ...this.#newCertificateKeepers(),
       new VolumeKeeper(this.store, clock, this.#engines),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
@@ -568,7 +568,7 @@ export class Manager {
     }
   }
 
-  #newCertificateDuties(): readonly [CertificateWatch, AcmeKeeper] {
+  #newCertificateKeepers(): readonly [CertificateWatch, AcmeKeeper] {
     const [o, store] = [this.#o, this.store]
     const seal = (id: string, data: Uint8Array): Uint8Array => sealSecret(id, data, o)
     const watch = new CertificateWatch({ ...o, store, judge: () => this.#judgeCertificates() })

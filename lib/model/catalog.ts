@@ -4,7 +4,7 @@ import type { ResolvedRoute } from './http-route.js'
 import type { NetworkRef } from './network.js'
 import type { ResolvedPort } from './port.js'
 
-export interface ServiceRoute {
+export interface CatalogService {
   readonly id: string
   readonly name: string
   /** The stack that deployed the service. `name` then begins with `STACK_`. */
@@ -20,7 +20,7 @@ export interface ServiceRoute {
 }
 
 /** A task that has a node and has not ended. */
-export interface TaskRoute {
+export interface CatalogTask {
   readonly id: string
   /** Service id. */
   readonly service: string
@@ -35,16 +35,16 @@ export interface TaskRoute {
   readonly ports?: readonly number[]
 }
 
-export interface RouteUpdate {
+export interface CatalogUpdate {
   /** True if this update replaces the whole table. */
   readonly isComplete: boolean
-  readonly services: readonly ServiceRoute[]
-  readonly tasks: readonly TaskRoute[]
+  readonly services: readonly CatalogService[]
+  readonly tasks: readonly CatalogTask[]
   /** Ids of services and tasks. */
   readonly removed: readonly string[]
 }
 
-export const noRoutes: RouteUpdate = { isComplete: true, services: [], tasks: [], removed: [] }
+export const emptyCatalog: CatalogUpdate = { isComplete: true, services: [], tasks: [], removed: [] }
 
 /** A variable such as SKEIN_SVC_WEB, and the port of 127.0.0.1 at which the task's node passes connections to that service. */
 export interface ServiceVariable {

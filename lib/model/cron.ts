@@ -3,7 +3,7 @@ import { Cron } from 'croner'
 import { messageOf } from '../base/errors.js'
 import { gapEndMs, offsetMs } from './cron-gap.js'
 
-/** The default is not the machine's zone, because managers in different zones must agree. */
+/** The default is not the host's zone, because managers in different zones must agree. */
 export const defaultTimezone = 'UTC'
 
 const expressionLengthMax = 256

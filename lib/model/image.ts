@@ -84,7 +84,7 @@ function canonicalHost(given: string): string {
 /** The prefix of a task's message while its node pulls the image. */
 export const pullingWords = 'pulling '
 
-/** Engines reach a registry on their own machine without TLS. */
+/** Engines reach a registry on their own host without TLS. */
 export function isLoopbackRegistry(registry: string): boolean {
   return /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(registry)
 }

@@ -25,7 +25,7 @@ export const stoppedNodeMessage = 'stopped'
 export const keptNodeMessage = 'stopped; its containers keep running'
 /** The message of a node whose orderly stop the leader learned of by gossip. */
 export const leftNodeMessage = 'left the cluster'
-/** The message of a node whose machine answers and whose peer is gone. */
+/** The message of a node whose host answers and whose peer is gone. */
 export const diedNodeMessage = 'its process died'
 /** A new leader reports a death only after the grace period, which by default is this long. */
 export const lateDeath = { afterMs: 3_000, message: 'its process died at least 3 s earlier' } as const

@@ -34,7 +34,7 @@ export interface ResolvedPort extends Port {
 /** What a task knows of a port. Only host mode has `published` and `address`, so that moving an ingress port restarts no task. */
 export type TaskPort = Omit<ResolvedPort, 'mode' | 'balance'>
 
-/** A port of a machine. Without `address`, the port is taken on all addresses. */
+/** A port of a host. Without `address`, the port is taken on all addresses. */
 export interface PortClaim {
   readonly port: number
   readonly protocol: Protocol

@@ -98,7 +98,7 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder): ResolvedServiceSpec {
     ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedAsGiven.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
-    task: resolveTask(task, idOf),
+    task: findTask(task, idOf),
     mode: resolveMode(mode),
     placement: withDefaults(specFields.placement.fields, placement),
     restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
@@ -106,7 +106,7 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder): ResolvedServiceSpec {
 }
 
 /** A field that is not named here reaches the worker as it was given. */
-function resolveTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
+function findTask(task: TaskTemplate, idOf: IdFinder): ResolvedServiceSpec['task'] {
   const rows = specFields.task.fields
   const { localImage, mounts = [], resources, secrets = [], configs = [], networks = [], ...rest } = withDefaults(rows, task)
   const { cpus: reservedCpus, ...reserve } = withDefaults(rows.resources.fields.reserve.fields, resources?.reserve ?? {})

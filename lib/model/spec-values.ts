@@ -86,7 +86,7 @@ export const filePath = text(
   'a path like nginx.conf or /etc/app/app.conf, of at most 255 letters, digits, - _ . and /, without . or .. as a part',
 )
 
-// A fixed list, because the operating system's list differs between machines and all replicas must decide alike.
+// A fixed list, because the operating system's list differs between hosts and all replicas must decide alike.
 const signalNames =
   'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS'
 export const signal = text(new RegExp(`^SIG(?:${signalNames.replaceAll(' ', '|')})$`), 'a signal name such as SIGTERM or SIGINT')

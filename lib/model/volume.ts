@@ -14,7 +14,7 @@ export interface VolumeBinding {
   readonly name: string
   /** The node's id. Undefined for an existing volume that turned out to be network storage. */
   readonly node: string | undefined
-  /** Identifies the node once its id is gone: after a restore, or when the machine has joined again. */
+  /** Identifies the node once its id is gone: after a restore, or when the host has joined again. */
   readonly nodeName: string
   /** False until a task has started with the volume. Until then, a task that ends unprepared releases the binding. */
   readonly hasData: boolean

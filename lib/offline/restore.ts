@@ -4,7 +4,7 @@ import { messageOf, SkeinError } from '../base/errors.js'
 import { systemClock, systemRandom } from '../base/system.js'
 import { refuseUnknown } from '../contract/call-options.js'
 import { checkNodeName } from '../model/check-node.js'
-import { thisMachine } from '../peer/host/system-world.js'
+import { thisHost } from '../peer/host/system-world.js'
 import { checkedAs, madeUpName } from '../peer/options.js'
 import { keyFromPassphrase } from '../security/index.js'
 
@@ -60,7 +60,7 @@ const chunkBytes = 128 * 1024
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
   refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name'] satisfies (keyof RestoreOptions)[])
-  const { dir, passphrase, name = madeUpName(thisMachine().hostname, systemRandom) } = options
+  const { dir, passphrase, name = madeUpName(thisHost().hostname, systemRandom) } = options
   if (typeof dir !== 'string' || dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
   checkedAs('name', name, checkNodeName)

@@ -12,7 +12,7 @@ import { ViewCache } from './view-cache.js'
 /** The minimum delay, whatever the restart policy sets. Each node death also stops the node's other tasks. */
 const delayLeastMs = 1_000
 /**
- * Two deaths point to a task only if each came this soon after its start. A smaller value misses frozen machines, which take 7.5 s
+ * Two deaths point to a task only if each came this soon after its start. A smaller value misses frozen hosts, which take 7.5 s
  * to be marked down. A larger value delays more innocent tasks.
  */
 const suspiciousWithinMs = 15_000

@@ -17,7 +17,7 @@ import { isSameProgram } from './program.js'
 import { restartDelayMs } from './restart-delay.js'
 import { endedByItself, isOver, nodeIsGone } from './task-facts.js'
 
-export type Verdict =
+export type RestartDecision =
   /** The next task is not even created before `createAfterMs`. */
   | { readonly again: true; readonly startAfterMs: number | undefined; readonly createAfterMs?: number }
   /** `finished`: the task completed. `exhausted`: the restart policy allows no more attempts. */
@@ -31,7 +31,7 @@ export function verdictAfter(
   service: Service,
   spec: ResolvedServiceSpec,
   nowMs: number,
-): Verdict {
+): RestartDecision {
   const { restart } = spec
   const { specVersion } = service
   if (last.observed === 'complete' && restart.when !== 'any' && isSameProgram(view, service, spec, last.specVersion)) {

@@ -10,7 +10,7 @@ import type { Place } from './update.js'
 /**
  * A broken process exits soon after it starts. For this long after a service changes, a scale-down does not choose between newly
  * started tasks, because it might keep a task that is about to fail. A larger value delays scale-downs. With a smaller value, a
- * busy machine reports the failure too late.
+ * busy host reports the failure too late.
  */
 export const provenMs = 2_000
 

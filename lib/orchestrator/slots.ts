@@ -4,7 +4,7 @@ import { isTerminal, rank, type Task } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { isSameProgram } from './program.js'
-import { type Verdict, verdictAfter } from './restart.js'
+import { type RestartDecision, verdictAfter } from './restart.js'
 import { endedByItself, isLingering, isMeantToRun } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
@@ -28,7 +28,7 @@ export type Occupancy =
       readonly createAfterMs: number | undefined
     }
   /** The last task has ended, and the restart policy starts no other. */
-  | { readonly state: 'ended'; readonly last: Task; readonly verdict: Extract<Verdict, { readonly again: false }> }
+  | { readonly state: 'ended'; readonly last: Task; readonly verdict: Extract<RestartDecision, { readonly again: false }> }
 
 /**
  * Yields non-empty slots by number. The caller may pause between slots, because only one planner at a time adds or deletes tasks.

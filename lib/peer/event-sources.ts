@@ -20,7 +20,7 @@ type MemberState = PeerEvents['member'][0]['state']
 
 /** A stall is measured from the next sample that was due, so it may be this much longer than reported. */
 const sampleMs = 100
-/** Shorter delays are common on a busy machine, and far from an election timeout. */
+/** Shorter delays are common on a busy host, and far from an election timeout. */
 const stallMs = 200
 
 const memberStates = { alive: 'alive', suspect: 'suspect', degraded: 'suspect', dead: 'gone', left: 'left' } as const

@@ -13,7 +13,7 @@ import type { LeaveOptions, StopOptions } from './stopping/stop-options.js'
 export interface PeerEvents {
   /**
    * A new leader is known, or a manager has lost the leader. A loss is reported once, however many terms the election takes.
-   * If this peer is elected, the event waits until its leader duties run.
+   * If this peer is elected, the event waits until it serves as the leader.
    * So `leading` is true in the listener, and false again at the next event. An exception in a listener becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
@@ -49,7 +49,7 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   readonly name: string
   /** The current role. It changes with a promotion or a demotion. */
   readonly role: NodeRole
-  /** True while this peer leads and its duties run. */
+  /** True while this peer serves as the leader. */
   readonly leading: boolean
   /** host:port where others reach this peer; '' when it only dials out. */
   readonly address: string

@@ -89,7 +89,7 @@ export class WebServers {
     const ingress = this.#world.ingress()
     if (this.#world.isStopping()) return ['the peer is stopping']
     if (ingress === undefined) return ['the peer is starting']
-    if (ingress.routes.services().length > 0 || (this.#hasStarted && this.#world.peer.ready()))
+    if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#world.peer.ready()))
       return await ingress.whyNotServing()
     return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }

@@ -1,5 +1,5 @@
 /**
- * Deterministic ECDSA on P-256 with SHA-256: the same key and message give the same signature on every machine. Used only for a
+ * Deterministic ECDSA on P-256 with SHA-256: the same key and message give the same signature on every host. Used only for a
  * founding token's root, once per start. Node signs everything else.
  * Source: RFC 6979 §3.2. Node performs the curve multiplication.
  */

@@ -1,5 +1,5 @@
 /**
- * Derives a root from a founding token's seed, identically on every machine, so that founders can authenticate each other before
+ * Derives a root from a founding token's seed, identically on every host, so that founders can authenticate each other before
  * the cluster exists. This root cross-signs the cluster's first root and issues nothing afterwards.
  */
 import { createPrivateKey, hkdfSync } from 'node:crypto'

@@ -146,7 +146,7 @@ export function secretsEqual(a: string, b: string): boolean {
   return timingSafeEqual(createHash('sha256').update(a).digest(), createHash('sha256').update(b).digest())
 }
 
-/** The one string another machine needs. */
+/** The one string another host needs. */
 export function formatJoinString({ token, addresses }: Invitation): string {
   return `${scheme}${formatToken(token)}@${addresses.join(',')}`
 }

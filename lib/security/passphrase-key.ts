@@ -1,4 +1,4 @@
-/** A key from a passphrase, for files that leave the machine. Source: scrypt after RFC 7914. */
+/** A key from a passphrase, for files that leave the host. Source: scrypt after RFC 7914. */
 import { randomBytes, scrypt } from 'node:crypto'
 import { SkeinError } from '../base/errors.js'
 import { sealKeyBytes } from './seal.js'
@@ -12,7 +12,7 @@ export interface PassphraseKey {
 export const passphraseSaltBytes = 16
 /**
  * Each guess costs half a second and 128 MiB, four times as much as in `key-store`. A peer's keys are read at every start and
- * stay on one machine, whereas a backup is copied around and kept for years.
+ * stay on one host, whereas a backup is copied around and kept for years.
  */
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 192 * 1024 * 1024 }
 

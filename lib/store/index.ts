@@ -14,14 +14,14 @@ export { brokenInvariants } from './invariants.js'
 export { keyBytesMax, valueBytesMax } from './nouns/kv/ops.js'
 export { requestsKept } from './nouns/request/rows.js'
 export {
+  findConfig,
+  findNetwork,
+  findNode,
+  findSecret,
+  findService,
+  findTask,
   managersOf,
   newestTask,
-  resolveConfig,
-  resolveNetwork,
-  resolveNode,
-  resolveSecret,
-  resolveService,
-  resolveTask,
   servicesUsing,
   taskName,
 } from './queries.js'

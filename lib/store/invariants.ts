@@ -49,7 +49,7 @@ function* findings(tables: Tables): Generator<string | undefined> {
     if (tables.configByName(config.name) !== config) yield `config ${config.id}: its name does not lead to it`
   for (const network of tables.networks())
     if (tables.networkByName(network.name) !== network) yield `network ${network.id}: its name does not lead to it`
-  yield* machineFindings(tables)
+  yield* ownHostFindings(tables)
   const nodes = new Set<string>()
   let running = 0
   for (const task of tables.tasks()) {
@@ -79,7 +79,7 @@ function* findings(tables: Tables): Generator<string | undefined> {
   if (byService !== tables.taskCount()) yield `${tables.taskCount()} tasks, but ${byService} listed by service`
 }
 
-function* machineFindings({ machines }: Tables): Generator<string> {
+function* ownHostFindings({ machines }: Tables): Generator<string> {
   let unused = machines.count('machine') + machines.count('piece') + machines.count('page')
   for (const { kind, key, record } of machines.rows()) {
     if (record === undefined) yield `${kind} ${key} of a machine is gone`

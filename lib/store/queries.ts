@@ -18,7 +18,7 @@ const isLikeId = new RegExp(`^[0-9a-z]{${idBeginningMin},12}$`)
 const candidatesMax = 10
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS with the candidates */
-export function resolveNode(view: View, ref: string): Node {
+export function findNode(view: View, ref: string): Node {
   const exact = view.node(ref)
   if (exact !== undefined) return exact
   const named = view.nodeByName(ref)
@@ -29,19 +29,19 @@ export function resolveNode(view: View, ref: string): Node {
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function resolveService(view: View, ref: string): Service {
+export function findService(view: View, ref: string): Service {
   const exact = view.service(ref) ?? view.serviceByName(ref)
   return exact ?? onlyOne('service', ref, startingWith(view.services(), ref, idOf), idOf)
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function resolveSecret(view: View, ref: string): Secret {
+export function findSecret(view: View, ref: string): Secret {
   const exact = view.secret(ref) ?? view.secretByName(ref)
   return exact ?? onlyOne('secret', ref, startingWith(view.secrets(), ref, idOf), idOf)
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function resolveConfig(view: View, ref: string): Config {
+export function findConfig(view: View, ref: string): Config {
   const exact = view.config(ref) ?? view.configByName(ref)
   return exact ?? onlyOne('config', ref, startingWith(view.configs(), ref, idOf), idOf)
 }
@@ -56,7 +56,7 @@ export function servicesUsing(view: View, kind: PayloadKind | 'network', id: str
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function resolveNetwork(view: View, ref: string): Network {
+export function findNetwork(view: View, ref: string): Network {
   const exact = view.network(ref) ?? view.networkByName(ref)
   return exact ?? onlyOne('network', ref, startingWith(view.networks(), ref, idOf), idOf)
 }
@@ -65,7 +65,7 @@ export function resolveNetwork(view: View, ref: string): Network {
  * By id, by `service.slot` (the newest attempt there; the service by name or id), or by unique id prefix.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
  */
-export function resolveTask(view: View, ref: string): Task {
+export function findTask(view: View, ref: string): Task {
   const exact = view.taskById(ref) ?? taskByName(view, ref)
   return exact ?? onlyOne('task', ref, startingWith(view.tasks(), ref, taskId), taskId)
 }

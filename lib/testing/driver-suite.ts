@@ -290,7 +290,7 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   t.equal(unit.stats !== undefined, can('stats'), 'stats: declared if a unit has this method')
   if (unit.stats) t.ok((await unit.stats(never)).memoryBytes >= 0, 'stats: a measurement')
 
-  // On a machine where it cannot enforce a limit, a driver that declares limits rejects the task.
+  // On a host where it cannot enforce a limit, a driver that declares limits rejects the task.
   const { limits } = await driver.describe()
   const limited = () => make(commands.sleep, { limit: { cpuNanos: 5e8, memoryBytes: 2 ** 28 } })
   const keepsLimits =

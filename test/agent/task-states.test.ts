@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { laterDesired, next, type Observation, type Outcome, observe } from '../../lib/agent/task-states.js'
+import { laterDesired, next, type Observation, observe, type StepResult } from '../../lib/agent/task-states.js'
 import { canAdvance, type DesiredState, isTerminal, rank, type TaskState, taskStates } from '../../lib/model/task.js'
 
 const desiredStates: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
@@ -13,12 +13,12 @@ t.test('the normal path is accepted, preparing, ready, starting, running, comple
   for (;;) {
     const act = next(state, 'running', hasUnit)
     if (act.type === 'end') break
-    const outcomes: Record<string, Outcome> = {
+    const outcomes: Record<string, StepResult> = {
       prepare: { type: 'prepared' },
       start: { type: 'started' },
       wait: { type: 'ended', code: 0 },
     }
-    state = act.type === 'advance' ? act.to : (observe(state, outcomes[act.type] as Outcome) as Observation).state
+    state = act.type === 'advance' ? act.to : (observe(state, outcomes[act.type] as StepResult) as Observation).state
     if (act.type === 'prepare') hasUnit = true
     walked.push(state)
   }
@@ -77,9 +77,9 @@ t.test('the desired state never moves backwards', async () => {
   )
 })
 
-const outcome: fc.Arbitrary<Outcome> = fc.oneof(
-  fc.constant<Outcome>({ type: 'prepared' }),
-  fc.constant<Outcome>({ type: 'started' }),
+const outcome: fc.Arbitrary<StepResult> = fc.oneof(
+  fc.constant<StepResult>({ type: 'prepared' }),
+  fc.constant<StepResult>({ type: 'started' }),
   fc.record({ type: fc.constant('ended' as const), code: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ type: fc.constant('stopped' as const) }),
   fc.record({ type: fc.constant('refused' as const), why: fc.string() }),
@@ -114,7 +114,7 @@ t.test(
             if (found !== undefined && (isTerminal(state) || !canAdvance(state, found.state))) return false
           } else {
             const act = next(state, desired, hasUnit)
-            const refused: Outcome = { type: 'refused', why: 'no' }
+            const refused: StepResult = { type: 'refused', why: 'no' }
             if (act.type === 'advance') {
               if (act.to === 'starting' && desired !== 'running') return false
               to({ state: act.to, message: '' })
@@ -148,13 +148,13 @@ t.test('repeated actions always reach an end: no state loops', async () => {
         if (act.type === 'end') return true
         if (act.type === 'hold') return desired === 'ready'
         if (act.type === 'prepare') unit = true
-        const outcomes: Record<string, Outcome> = {
+        const outcomes: Record<string, StepResult> = {
           prepare: { type: 'prepared' },
           start: { type: 'started' },
           wait: { type: 'ended', code: 1 },
           stop: { type: 'stopped' },
         }
-        present = act.type === 'advance' ? act.to : (observe(present, outcomes[act.type] as Outcome)?.state ?? present)
+        present = act.type === 'advance' ? act.to : (observe(present, outcomes[act.type] as StepResult)?.state ?? present)
       }
       return false
     }),

@@ -154,7 +154,7 @@ t.test(
       (await cluster.services.endpoints('web')).items.filter((endpoint) => endpoint.eligible)
     await eventually('six', async () => (await eligible()).length === 6)
     const worker = (await cluster.nodes.list()).items.find(({ role }) => role === 'worker')
-    const machine = fleet.machines.find(({ name }) => name === worker?.name)
+    const machine = fleet.peers.find(({ name }) => name === worker?.name)
     if (machine === undefined) throw new Error('no worker')
     t.ok(
       (await eligible()).some(({ node }) => node === worker?.id),

@@ -27,11 +27,11 @@ t.test('every acknowledged write is there after SIGKILL of all five processes at
   await eventually('a hundred writes acknowledged', async () => acknowledged.length >= 100)
   stopped = true
   const atTheEnd = [...acknowledged]
-  await Promise.all(fleet.machines.map((machine) => fleet.kill(machine)))
+  await Promise.all(fleet.peers.map((machine) => fleet.kill(machine)))
   await Promise.all(writers)
   await cluster[Symbol.asyncDispose]()
 
-  await Promise.all(fleet.machines.map((machine) => fleet.start(machine)))
+  await Promise.all(fleet.peers.map((machine) => fleet.start(machine)))
   const again = await connect(clientUrl(fleet))
   t.teardown(() => again[Symbol.asyncDispose]())
   await eventually('five nodes ready', async () => {

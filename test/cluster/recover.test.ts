@@ -21,13 +21,13 @@ t.test(
     const fleet = await openFleet()
     t.teardown(() => fleet.stop())
     const { cluster } = await foundCluster(fleet, () => undefined)
-    const [m1, m2, m3] = ['m1', 'm2', 'm3'].map((name) => fleet.machine(name)) as [never, never, never]
+    const [m1, m2, m3] = ['m1', 'm2', 'm3'].map((name) => fleet.peer(name)) as [never, never, never]
     await cluster.kv.put('colour', 'blue')
     await cluster.services.create({ name: 'sleepers', mode: { replicas: 2 }, task: { command: sleeper } })
     const running = async (of: Cluster): Promise<boolean> =>
       (await of.tasks.list({ service: 'sleepers' })).items.filter(({ observed }) => observed === 'running').length === 2
     await eventually('both run', () => running(cluster))
-    const third = fleet.machine('m3')
+    const third = fleet.peer('m3')
     await eventually('the third has the key', async () => {
       const alone = await connect(third.ready?.invite?.manager ?? '')
       const entry = await alone.kv.get('colour')
@@ -38,7 +38,7 @@ t.test(
 
     await fleet.kill(m1)
     await fleet.kill(m2)
-    await rm(fleet.machine('m1').dir, { recursive: true })
+    await rm(fleet.peer('m1').dir, { recursive: true })
     await t.rejects(planRaftDirRecovery(third.dir), { code: 'ERR_SKEIN_DIR_IN_USE' }, 'not while it runs')
     await fleet.kill(m3)
 
@@ -68,7 +68,7 @@ t.test(
     t.same([...(await votersOf(again))].sort(), ['m3', 'm4', 'm5'])
 
     const { term } = await again.clusterStatus()
-    await t.rejects(fleet.start(fleet.machine('m2')), { message: /was removed from this cluster/ })
+    await t.rejects(fleet.start(fleet.peer('m2')), { message: /was removed from this cluster/ })
     await again.kv.put('colour', 'red')
     t.equal((await again.clusterStatus()).term, term, 'the one that came back disturbed nobody')
     t.equal((await votersOf(again)).length, 3)

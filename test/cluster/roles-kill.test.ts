@@ -24,9 +24,9 @@ t.test(
       eventually('somebody leads', async () => (await cluster.nodes.list()).items.find((node) => node.leader)?.name)
     /** The process is killed, something is written without it, and it comes back. */
     const replace = async (name: string): Promise<void> => {
-      await fleet.kill(fleet.machine(name))
+      await fleet.kill(fleet.peer(name))
       await write(`without ${name} ${acknowledged.length}`)
-      await fleet.start(fleet.machine(name))
+      await fleet.start(fleet.peer(name))
     }
     const changeRole = async (verb: 'promote' | 'demote', name: string): Promise<void> => {
       await write(`${verb} ${name}`)

@@ -171,11 +171,11 @@ t.test(
     const third = await secretDirs(cluster, 5)
     t.equal(third.filter((dir) => !second.includes(dir)).length, 1, 'the new leader opened it for the new task alone')
 
-    await Promise.all(fleet.machines.map((machine) => fleet.kill(machine)))
+    await Promise.all(fleet.peers.map((machine) => fleet.kill(machine)))
     await cluster[Symbol.asyncDispose]()
     await eventually('no directory left', async () => !third.some((dir) => existsSync(dirname(dir))))
     t.same(filesWith(plaintext, [fleet.dir]), [], 'in no file of any peer')
-    await Promise.all(fleet.machines.map((machine) => fleet.start(machine)))
+    await Promise.all(fleet.peers.map((machine) => fleet.start(machine)))
     await using again = await connect(clientUrl(fleet))
     const last = await secretDirs(again, 5)
     await fleet.stop()

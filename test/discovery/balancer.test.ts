@@ -1,12 +1,12 @@
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { Balancer, type Choice, findPort, RouteTable } from '../../lib/discovery/index.js'
-import { noRoutes } from '../../lib/model/catalog.js'
+import { Balancer, Catalog, type Choice, findPort } from '../../lib/discovery/index.js'
+import { emptyCatalog } from '../../lib/model/catalog.js'
 
 function balancerOver(ids: string) {
-  const routes = new RouteTable()
-  routes.apply({ ...noRoutes, tasks: [...ids].map((id) => ({ id, service: 'web', node: id, address: '', state: 'ready' })) })
-  const balancer = new Balancer(routes, seededRandom(1))
+  const catalog = new Catalog()
+  catalog.apply({ ...emptyCatalog, tasks: [...ids].map((id) => ({ id, service: 'web', node: id, address: '', state: 'ready' })) })
+  const balancer = new Balancer(catalog, seededRandom(1))
   const picks = (count: number, choice: Partial<Choice> = {}, nowMs = 0): string =>
     Array.from(
       { length: count },

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { RouteTable } from '../../lib/discovery/index.js'
-import { RouteSource } from '../../lib/dispatcher/catalog-source.js'
+import { Catalog } from '../../lib/discovery/index.js'
+import { CatalogSource } from '../../lib/dispatcher/catalog-source.js'
 import { taskId } from '../../lib/model/task.js'
 import type { Op } from '../../lib/store/command.js'
 import { found, node, openHarness } from '../store/harness.js'
@@ -14,9 +14,9 @@ async function cluster(replicas: number) {
   const { store, submit } = await openHarness()
   await submit(found)
   await submit({ op: 'cluster.level', level: 3 }, ...node(nodeId))
-  const source = new RouteSource()
+  const source = new CatalogSource()
   store.onChange((changes) => void source.apply(store.view(), changes))
-  const [next, table] = [source.reader(), new RouteTable()]
+  const [next, table] = [source.reader(), new Catalog()]
   assert.equal(next(), undefined)
   await submit({ op: 'service.create', id, spec })
   await submit({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: replicas, desired: 'running' })

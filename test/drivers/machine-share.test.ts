@@ -1,5 +1,5 @@
 import t from 'tap'
-import { freeMemoryGauge, limitedShare, machineShare } from '../../lib/drivers/host-share.js'
+import { freeMemoryGauge, hostShare, limitedShare } from '../../lib/drivers/host-share.js'
 
 const MiB = 1024 ** 2
 const machine = { cpus: 8, memoryBytes: 16_000 * MiB, memoryFreeBytes: 9_000 * MiB }
@@ -89,7 +89,7 @@ for (const { name, files, share } of cases) {
 }
 
 t.test('this process has a non-zero share of the machine', async (t) => {
-  const { cpus, memoryBytes, memoryFreeBytes } = machineShare()
+  const { cpus, memoryBytes, memoryFreeBytes } = hostShare()
   t.ok(cpus > 0 && memoryBytes > 0 && memoryFreeBytes >= 0 && memoryFreeBytes <= memoryBytes)
 })
 

@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Clock } from '../../lib/base/clock.js'
 import type { AssignedTask } from '../../lib/contract/peers/session.js'
-import { namesOn, portByNumber, RouteTable, variablesFor } from '../../lib/discovery/index.js'
+import { Catalog, namesOn, portByNumber, variablesFor } from '../../lib/discovery/index.js'
 import { LocalAddresses } from '../../lib/ingress/peer/local-addresses.js'
 import { AddressBook } from '../../lib/ingress/proxy/names/address-book.js'
-import { type NetworkView, resolveName } from '../../lib/ingress/proxy/names/answer-name.js'
+import { answerName, type NetworkView } from '../../lib/ingress/proxy/names/answer-name.js'
 import {
   devicesIn,
   installScript,
@@ -14,12 +14,12 @@ import {
   removeScript,
 } from '../../lib/ingress/proxy/names/rules.js'
 import { type NetworkWorld, VirtualNetwork } from '../../lib/ingress/proxy/names/virtual-network.js'
-import type { ServiceRoute, TaskRoute } from '../../lib/model/catalog.js'
+import type { CatalogService, CatalogTask } from '../../lib/model/catalog.js'
 
 const tcp = { protocol: 'tcp', mode: 'ingress' } as const
 const refs = (...ids: string[]) => ids.map((id) => ({ id, name: id }))
 
-function service(name: string, networks: string[], more: Partial<ServiceRoute> = {}): ServiceRoute {
+function service(name: string, networks: string[], more: Partial<CatalogService> = {}): CatalogService {
   const [stack = '', short] = name.split('_')
   return { id: name, name, ...(short && { stack }), networks: refs(...networks), ports: [tcp], ...more }
 }
@@ -32,10 +32,10 @@ const services = [
 ]
 
 await t.test('a name means a service of the networks of the container that asks', async (t) => {
-  const task = (id: string, state: TaskRoute['state']) => ({ id, state, service: 'shop_db', node: 'n', address: '' })
+  const task = (id: string, state: CatalogTask['state']) => ({ id, state, service: 'shop_db', node: 'n', address: '' })
   const tasks = [task('near', 'ready'), task('far', 'ready'), task('old', 'draining'), task('new', 'starting')]
-  const routes = new RouteTable()
-  routes.apply({ isComplete: true, services, tasks, removed: [] })
+  const catalog = new Catalog()
+  catalog.apply({ isComplete: true, services, tasks, removed: [] })
   const view = (network: string): NetworkView => ({
     names: namesOn(network, services),
     virtualAddressOf: (owner) => `${owner}@${network}`,
@@ -55,9 +55,9 @@ await t.test('a name means a service of the networks of the container that asks'
     ['web-admin', 'tasks.shop_db', undefined],
   ]
   for (const [asker, name, addresses] of cases) {
-    const networks = routes.service(asker)?.networks.map(({ id }) => view(id)) ?? []
+    const networks = catalog.service(asker)?.networks.map(({ id }) => view(id)) ?? []
     t.strictSame(
-      resolveName(name, { task: { id: 't', service: asker }, networks }, routes)?.addresses,
+      answerName(name, { task: { id: 't', service: asker }, networks }, catalog)?.addresses,
       addresses,
       `${asker}: ${name}`,
     )
@@ -98,9 +98,9 @@ await t.test('a task waits for its variables only while its stack gains services
       queueMicrotask(run)
       return () => undefined
     }
-    const [routes, clock] = [new RouteTable(), { now: () => nowMs, after } as Clock]
-    const addresses = new LocalAddresses({ routes, clock, ports: { free: async () => 1, release: () => undefined } })
-    routes.apply({ isComplete, services: [service('shop_web', ['back'], { ports })], tasks: [], removed: [] })
+    const [catalog, clock] = [new Catalog(), { now: () => nowMs, after } as Clock]
+    const addresses = new LocalAddresses({ catalog, clock, ports: { free: async () => 1, release: () => undefined } })
+    catalog.apply({ isComplete, services: [service('shop_web', ['back'], { ports })], tasks: [], removed: [] })
     nowMs = laterMs
     const task = { id: 't', serviceName: 'shop_worker', spec: { networks: refs('back') } } as unknown as AssignedTask
     await addresses.variablesOf(task, new AbortController().signal)
@@ -138,7 +138,7 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
   const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
   let owners: Rules['owners'] = new Map()
-  const world = { context: { routes: new RouteTable() } } as NetworkWorld
+  const world = { context: { catalog: new Catalog() } } as NetworkWorld
   const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), world)
   network.redirects.set = async (_matches, given) => {
     owners = given
@@ -149,12 +149,12 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
 })
 
 await t.test('tasks share their variables, and an address lasts until its last user ends', async (t) => {
-  const [routes, clock, released] = [new RouteTable(), { now: () => 0 } as Clock, [] as string[]]
+  const [catalog, clock, released] = [new Catalog(), { now: () => 0 } as Clock, [] as string[]]
   let last = 0
   const ports = { free: async () => ++last, release: (name: string) => void released.push(name) }
-  const addresses = new LocalAddresses({ routes, clock, ports })
+  const addresses = new LocalAddresses({ catalog, clock, ports })
   const web = service('shop_web', ['back'], { ports: [{ ...tcp, name: 'admin' }] })
-  routes.apply({ isComplete: true, services: [web], tasks: [], removed: [] })
+  catalog.apply({ isComplete: true, services: [web], tasks: [], removed: [] })
   const variablesOf = (id: string) => {
     const task = { id, serviceName: 'other', spec: { networks: refs('back') } } as unknown as AssignedTask
     return addresses.variablesOf(task, new AbortController().signal)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { payloadBytesMax } from '../../lib/model/payload.js'
 import type { Op } from '../../lib/store/command.js'
-import { resolveConfig, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
+import { findConfig, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { found, openHarness } from './harness.js'
 
@@ -23,14 +23,14 @@ async function world(...ops: Op[]) {
 
 t.test('a config is found by id, name and prefix; its name is taken, its data never change', async (t) => {
   const { submit, view } = await world(nginx)
-  for (const ref of [id, 'nginx.conf', 'config0']) t.match(resolveConfig(view, ref), { id, name: 'nginx.conf' })
-  t.same(Buffer.from(resolveConfig(view, id).data), data)
-  t.throws(() => resolveConfig(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'config', ref: 'nothing' } })
+  for (const ref of [id, 'nginx.conf', 'config0']) t.match(findConfig(view, ref), { id, name: 'nginx.conf' })
+  t.same(Buffer.from(findConfig(view, id).data), data)
+  t.throws(() => findConfig(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'config', ref: 'nothing' } })
   await t.rejects(submit({ ...nginx, id: 'config000002' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /^config nginx\.conf/ })
   await t.rejects(submit({ ...nginx, name: 'other' }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await submit({ op: 'config.update', id, labels: { of: null, tier: 'front' } })
   t.same(view.config(id)?.labels, { tier: 'front' })
-  t.same(Buffer.from(resolveConfig(view, id).data), data)
+  t.same(Buffer.from(findConfig(view, id).data), data)
   await submit({ op: 'config.remove', id })
   t.same([...view.configs()], [])
   t.equal(view.configByName('nginx.conf'), undefined)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { NodeState } from '../../lib/model/node.js'
 import type { Op } from '../../lib/store/command.js'
-import { resolveNode } from '../../lib/store/index.js'
+import { findNode } from '../../lib/store/index.js'
 import { clusterWrites, found, node, openHarness, put, service } from './harness.js'
 
 const [old, next] = ['node00000001', 'node00000002']
@@ -114,15 +114,15 @@ t.test('a node whose name or id could be confused with another node’s is refus
   await t.rejects(submit(worker('buildserver1', { name: 'x' })), taken, 'an id that is a name')
   await t.rejects(submit(worker(next, { name: 'abcdef000001' })), taken, 'a name that is an id')
   await submit(worker(next, { name: 'abcdef' }))
-  t.throws(() => resolveNode(store.view(), 'abcdef'), { code: 'ERR_SKEIN_AMBIGUOUS' }, 'the beginning of another’s id')
-  t.equal(resolveNode(store.view(), 'buildserver1').id, 'abcdef000001')
+  t.throws(() => findNode(store.view(), 'abcdef'), { code: 'ERR_SKEIN_AMBIGUOUS' }, 'the beginning of another’s id')
+  t.equal(findNode(store.view(), 'buildserver1').id, 'abcdef000001')
   await submit(worker('ghijkl000002', { name: 'worker1', isEphemeral: false }))
   await t.rejects(
     submit(worker('worker1zzzzz', { name: 'y' })),
     { message: /could be taken for worker1/ },
     'an id that begins with a name',
   )
-  t.equal(resolveNode(store.view(), 'worker1').id, 'ghijkl000002')
+  t.equal(findNode(store.view(), 'worker1').id, 'ghijkl000002')
 })
 
 t.test('the size of all keys is known, through changes, refusals and a snapshot', async (t) => {

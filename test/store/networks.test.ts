@@ -1,7 +1,7 @@
 import t from 'tap'
 import { defaultNetwork, networksMax, networksOfClusterMax } from '../../lib/model/network.js'
 import type { Op } from '../../lib/store/command.js'
-import { resolveNetwork, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
+import { findNetwork, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { found, openHarness } from './harness.js'
@@ -38,8 +38,8 @@ t.test('the default network is there from the beginning, cannot be made a second
 
 t.test('a network is found by id, name and prefix; its name is taken until it is removed', async (t) => {
   const { submit, view } = await world(front)
-  for (const ref of [id, 'front', 'network0']) t.match(resolveNetwork(view, ref), { id, name: 'front', labels: { of: 'shop' } })
-  t.throws(() => resolveNetwork(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  for (const ref of [id, 'front', 'network0']) t.match(findNetwork(view, ref), { id, name: 'front', labels: { of: 'shop' } })
+  t.throws(() => findNetwork(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(submit({ ...back, name: 'front' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /choose another name/ })
   await t.rejects(submit({ ...back, id }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await submit({ op: 'network.remove', id })

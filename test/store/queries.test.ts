@@ -1,6 +1,6 @@
 import t from 'tap'
 import { taskId } from '../../lib/model/task.js'
-import { managersOf, newestTask, resolveNode, resolveService, resolveTask, taskName } from '../../lib/store/queries.js'
+import { findNode, findService, findTask, managersOf, newestTask, taskName } from '../../lib/store/queries.js'
 import { found, node, openHarness, service } from './harness.js'
 
 async function world() {
@@ -18,39 +18,39 @@ async function world() {
 
 t.test('an object is found by id, by name and by a prefix that only it has', async (t) => {
   const { view } = await world()
-  t.equal(resolveNode(view, 'aaa000000001').name, 'one')
-  t.equal(resolveNode(view, 'one').id, 'aaa000000001')
-  t.equal(resolveNode(view, 'bbb000').id, 'bbb000000003')
-  t.equal(resolveService(view, 'web').id, 'service00001')
-  t.equal(resolveService(view, 'service00002').spec.name, 'service00001x')
-  t.equal(resolveService(view, 'service00001').spec.name, 'web', 'an id goes before a prefix of a name')
+  t.equal(findNode(view, 'aaa000000001').name, 'one')
+  t.equal(findNode(view, 'one').id, 'aaa000000001')
+  t.equal(findNode(view, 'bbb000').id, 'bbb000000003')
+  t.equal(findService(view, 'web').id, 'service00001')
+  t.equal(findService(view, 'service00002').spec.name, 'service00001x')
+  t.equal(findService(view, 'service00001').spec.name, 'web', 'an id goes before a prefix of a name')
 })
 
 t.test('an unknown or ambiguous reference is refused with advice', async (t) => {
   const { view } = await world()
-  t.throws(() => resolveNode(view, 'zzz'), { code: 'ERR_SKEIN_NOT_FOUND', message: /node "zzz".*list the nodes/ })
-  t.throws(() => resolveNode(view, ''), { code: 'ERR_SKEIN_NOT_FOUND' })
-  t.throws(() => resolveNode(view, 'bbb00'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'the prefix is too short')
-  t.throws(() => resolveService(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'service', ref: 'nothing' } })
-  t.throws(() => resolveNode(view, 'aaa000'), {
+  t.throws(() => findNode(view, 'zzz'), { code: 'ERR_SKEIN_NOT_FOUND', message: /node "zzz".*list the nodes/ })
+  t.throws(() => findNode(view, ''), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.throws(() => findNode(view, 'bbb00'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'the prefix is too short')
+  t.throws(() => findService(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'service', ref: 'nothing' } })
+  t.throws(() => findNode(view, 'aaa000'), {
     code: 'ERR_SKEIN_AMBIGUOUS',
     detail: { candidates: ['aaa000000001', 'aaa000000002'] },
   })
-  t.throws(() => resolveService(view, 'service'), { code: 'ERR_SKEIN_AMBIGUOUS' })
+  t.throws(() => findService(view, 'service'), { code: 'ERR_SKEIN_AMBIGUOUS' })
 })
 
 t.test('service.slot resolves to the newest attempt in that slot', async (t) => {
   const { view, submit } = await world()
   await submit({ op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'ready' })
-  t.equal(taskId(resolveTask(view, 'web.1')), 'service00001.1.2')
-  t.equal(taskId(resolveTask(view, 'service00001.2')), 'service00001.2.1')
-  t.equal(taskId(resolveTask(view, 'service00001.1.1')), 'service00001.1.1')
-  t.equal(taskId(resolveTask(view, 'service00001.2.')), 'service00001.2.1')
+  t.equal(taskId(findTask(view, 'web.1')), 'service00001.1.2')
+  t.equal(taskId(findTask(view, 'service00001.2')), 'service00001.2.1')
+  t.equal(taskId(findTask(view, 'service00001.1.1')), 'service00001.1.1')
+  t.equal(taskId(findTask(view, 'service00001.2.')), 'service00001.2.1')
   t.equal(newestTask(view, 'service00001', 9), undefined)
-  t.throws(() => resolveTask(view, 'web.9'), { code: 'ERR_SKEIN_NOT_FOUND' })
-  t.throws(() => resolveTask(view, 'service00001.1.'), { code: 'ERR_SKEIN_AMBIGUOUS' })
+  t.throws(() => findTask(view, 'web.9'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.throws(() => findTask(view, 'service00001.1.'), { code: 'ERR_SKEIN_AMBIGUOUS' })
   await submit({ op: 'service.remove', id: 'service00001' })
-  t.equal(taskName(view, resolveTask(view, 'service00001.1.2')), 'web.1', 'the name outlives the service')
+  t.equal(taskName(view, findTask(view, 'service00001.1.2')), 'web.1', 'the name outlives the service')
 })
 
 t.test('managers are listed by id', async (t) => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { checkPayload, payloadBytesMax } from '../../lib/model/payload.js'
 import { sealingBytesMax } from '../../lib/model/secret.js'
 import type { Op } from '../../lib/store/command.js'
-import { resolveSecret, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
+import { findSecret, snapshotChunks, tablesFromChunks } from '../../lib/store/index.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import { found, openHarness } from './harness.js'
@@ -25,8 +25,8 @@ async function world(...ops: Op[]) {
 
 t.test('a secret is found by id, name and prefix; its name is taken, its value never changes', async (t) => {
   const { submit, view } = await world(password)
-  for (const ref of [id, 'db-password', 'secret0']) t.match(resolveSecret(view, ref), { id, name: 'db-password', sealed })
-  t.throws(() => resolveSecret(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  for (const ref of [id, 'db-password', 'secret0']) t.match(findSecret(view, ref), { id, name: 'db-password', sealed })
+  t.throws(() => findSecret(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(submit({ ...password, id: 'secret000002' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /db-password/ })
   await t.rejects(submit({ ...password, name: 'other' }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
   await submit({ op: 'secret.update', id, labels: { of: null, tier: 'front' } })

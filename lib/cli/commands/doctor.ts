@@ -35,14 +35,14 @@ async function examineHosts(session: Session, ref: string | undefined): Promise<
     if (!isAlone || ref !== undefined || options.dir !== undefined) throw error
     return undefined
   })
-  const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisMachine(session))
+  const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisHost(session))
   const fit = findings.every(({ state }) => state === 'fine')
   output.value({ fit, findings }, findings.length > 0 ? linesOf(findings) : 'no ready node has an engine', fit ? 'fit' : 'unfit')
   return fit ? exitCodes.done : exitCodes.failed
 }
 
 /** Runs a peer without a directory for the time of the check. */
-async function checkThisMachine({ world, output, call, signal }: Session): Promise<Diagnosis> {
+async function checkThisHost({ world, output, call, signal }: Session): Promise<Diagnosis> {
   output.say('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../drivers/index.js')
   const peer = await world.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })

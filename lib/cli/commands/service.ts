@@ -16,7 +16,7 @@ import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
 import { shownCall } from '../progress.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
-import type { Surroundings } from '../service-spec/setting.js'
+import type { FlagWorld } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
 import { addHoldCommands } from './http.js'
 import { scheduleLines } from './job.js'
@@ -29,7 +29,7 @@ import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
-export function addServiceCommands(program: Command, act: Act, surroundings: Surroundings): void {
+export function addServiceCommands(program: Command, act: Act, surroundings: FlagWorld): void {
   const service = program.command('service').description('what the cluster keeps running')
   const add = (usage: string, words: string): Command => addSharedOptions(service.command(usage).description(words))
   const create = service.command('create').description('create a service and wait until it runs')

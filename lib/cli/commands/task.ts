@@ -50,7 +50,7 @@ export function inSlotOrder(tasks: readonly Task[]): readonly Task[] {
   return [...tasks].sort((a, b) => compare(a.serviceName, b.serviceName) || a.slot - b.slot || b.generation - a.generation)
 }
 
-/** Compares by code units, so that the order is the same on every machine. */
+/** Compares by code units, so that the order is the same on every host. */
 export function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }

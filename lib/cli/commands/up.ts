@@ -71,7 +71,7 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
 }
 
 async function up(world: CliWorld, options: UpOptions): Promise<number> {
-  // Hide the join token from the process list, which every user of this machine can read.
+  // Hide the join token from the process list, which every user of this host can read.
   if (options.join !== undefined) world.setTitle('skein up')
   const format = options.format === 'json' || options.format === 'jsonl' ? 'json' : 'text'
   const told = deferred<CliSignal>()

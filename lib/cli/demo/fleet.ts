@@ -21,7 +21,7 @@ export interface Ready {
 }
 
 /** One peer of the demo: its directory outlives its process. */
-export interface Machine {
+export interface DemoPeer {
   readonly name: string
   readonly role: 'manager' | 'worker'
   readonly dir: string
@@ -40,7 +40,7 @@ const readyTimeoutMs = 30_000
  */
 export class Fleet implements AsyncDisposable {
   readonly dir: string
-  readonly machines: Machine[] = []
+  readonly peers: DemoPeer[] = []
   /** When `kill` last ended a peer, by `performance.now()`. */
   lastKillMs = Number.NEGATIVE_INFINITY
   /** The path of the program that each peer runs. */
@@ -65,75 +65,75 @@ export class Fleet implements AsyncDisposable {
     return new Fleet(dir, janitor, keep, program)
   }
 
-  machine(name: string): Machine {
-    const found = this.machines.find((each) => each.name === name)
-    if (found === undefined) throw new Error(`no machine ${name}`)
+  peer(name: string): DemoPeer {
+    const found = this.peers.find((each) => each.name === name)
+    if (found === undefined) throw new Error(`no peer ${name}`)
     return found
   }
 
-  add(name: string, role: 'manager' | 'worker'): Machine {
-    const machine: Machine = { name, role, dir: join(this.dir, name), process: undefined, ready: undefined }
-    this.machines.push(machine)
-    return machine
+  add(name: string, role: 'manager' | 'worker'): DemoPeer {
+    const peer: DemoPeer = { name, role, dir: join(this.dir, name), process: undefined, ready: undefined }
+    this.peers.push(peer)
+    return peer
   }
 
   /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
-  async start(machine: Machine, joinString?: string): Promise<Ready> {
-    const args = [this.#program, 'up', '--dir', machine.dir, '--name', machine.name, '--invite', '--format', 'json']
+  async start(peer: DemoPeer, joinString?: string): Promise<Ready> {
+    const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json']
     if (joinString !== undefined) args.push('--join', joinString)
     // A session of its own: Ctrl-C in the terminal reaches only the demo, which then stops the peers in order.
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })
-    machine.process = child
+    peer.process = child
     this.#janitor.stdin?.write(`${child.pid}\n`)
     const words: string[] = []
     createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
       words.push(line)
       if (words.length > 20) words.shift()
     })
-    const ready = await firstLine(machine.name, child, words)
-    machine.ready = ready
+    const ready = await firstLine(peer.name, child, words)
+    peer.ready = ready
     return ready
   }
 
-  /** SIGKILL: what a crash of the machine looks like. Resolves when the process is gone. */
-  async kill(machine: Machine): Promise<void> {
-    const child = machine.process
+  /** SIGKILL: what a crash of the host looks like. Resolves when the process is gone. */
+  async kill(peer: DemoPeer): Promise<void> {
+    const child = peer.process
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
     this.noteProcesses()
     const gone = once(child, 'exit')
     child.kill('SIGKILL')
     this.lastKillMs = performance.now()
     await gone
-    machine.process = undefined
+    peer.process = undefined
   }
 
-  /** Cuts the machine's links and datagrams, like a dead switch. Its process, its tasks and its open tunnels keep running. */
-  async silence(machine: Machine): Promise<void> {
-    await this.#order(machine, 'silent')
+  /** Cuts the host's links and datagrams, like a dead switch. Its process, its tasks and its open tunnels keep running. */
+  async silence(peer: DemoPeer): Promise<void> {
+    await this.#order(peer, 'silent')
   }
 
-  /** Reconnects the machine. Messages that were held back are delivered. */
-  async heal(machine: Machine): Promise<void> {
-    await this.#order(machine, 'healed')
+  /** Reconnects the host. Messages that were held back are delivered. */
+  async heal(peer: DemoPeer): Promise<void> {
+    await this.#order(peer, 'healed')
   }
 
-  /** Applies the order at both ends of each of the machine's links. */
-  async #order(machine: Machine, links: LinkOrder['links']): Promise<void> {
-    const names = machine.ready === undefined ? [] : [machine.ready.id, machine.ready.address]
-    const live = this.machines.filter((each) => this.alive(each))
-    await Promise.all(live.map((each) => tell(each, { links, names: each === machine ? [] : names })))
+  /** Applies the order at both ends of each of the host's links. */
+  async #order(peer: DemoPeer, links: LinkOrder['links']): Promise<void> {
+    const names = peer.ready === undefined ? [] : [peer.ready.id, peer.ready.address]
+    const live = this.peers.filter((each) => this.alive(each))
+    await Promise.all(live.map((each) => tell(each, { links, names: each === peer ? [] : names })))
   }
 
-  alive(machine: Machine): boolean {
-    const child = machine.process
+  alive(peer: DemoPeer): boolean {
+    const child = peer.process
     return child !== undefined && child.exitCode === null && child.signalCode === null
   }
 
   /** Records every descendant process of the running peers. */
   noteProcesses(): void {
-    for (const machine of this.machines) {
-      const pid = machine.process?.pid
-      if (pid === undefined || !this.alive(machine)) continue
+    for (const peer of this.peers) {
+      const pid = peer.process?.pid
+      if (pid === undefined || !this.alive(peer)) continue
       for (const found of descendantsOf(pid)) this.#seen.set(`${found.pid}/${found.startedAt}`, found)
     }
   }
@@ -146,7 +146,7 @@ export class Fleet implements AsyncDisposable {
   /** Stops every peer (which stops its tasks), then removes the directory. Any number of times. */
   async stop(): Promise<void> {
     this.noteProcesses()
-    await Promise.all(this.machines.map((machine) => this.#stopOne(machine)))
+    await Promise.all(this.peers.map((peer) => this.#stopOne(peer)))
     if (!this.#keep) await rm(this.dir, { recursive: true, force: true, maxRetries: 5 })
     this.#janitor.stdin?.end()
   }
@@ -155,21 +155,21 @@ export class Fleet implements AsyncDisposable {
     return this.stop()
   }
 
-  async #stopOne(machine: Machine): Promise<void> {
-    const child = machine.process
-    if (child === undefined || !this.alive(machine)) return
+  async #stopOne(peer: DemoPeer): Promise<void> {
+    const child = peer.process
+    if (child === undefined || !this.alive(peer)) return
     const gone = once(child, 'exit')
     child.kill('SIGTERM')
     // A peer that does not end in time is a bug; the check of left-over processes will say so.
     const late = setTimeout(() => child.kill('SIGKILL'), 20_000)
     await gone
     clearTimeout(late)
-    machine.process = undefined
+    peer.process = undefined
   }
 }
 
 /** Sends the order and waits until the peer confirms it or exits. */
-async function tell({ name, process: child }: Machine, order: LinkOrder): Promise<void> {
+async function tell({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
   const done = Promise.race([once(child, 'message'), once(child, 'exit')])
   child.send(order)

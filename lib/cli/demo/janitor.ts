@@ -1,5 +1,5 @@
 /**
- * Cleans up after a demo that went away without doing so itself (SIGKILL, a crash of the machine's terminal): reads pids of peers
+ * Cleans up after a demo that went away without doing so itself (SIGKILL, a crash of the host's terminal): reads pids of peers
  * from its standard input; when that ends, kills those that still run and removes the directory.
  */
 import { rm } from 'node:fs/promises'

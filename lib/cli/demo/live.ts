@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../contract/nodes.js'
 import type { Status } from '../../contract/status.js'
 import type { Task } from '../../contract/tasks.js'
-import { Fleet, type Machine } from './fleet.js'
+import { type DemoPeer, Fleet } from './fleet.js'
 import { rollOutBad, rollOutGood } from './rollouts.js'
 import { drawPicture, type Place, paint } from './screen.js'
 import type { DemoCluster } from './stage.js'
@@ -84,7 +84,7 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     if (!interactive) return
     const { status, nodes, tasks, traffic } = scene
     const requests = traffic && `${traffic.url} · ${describeCounts(traffic.total)}`
-    const places = fleet.machines.map((machine) => placeOf(fleet, machine))
+    const places = fleet.peers.map((peer) => placeOf(fleet, peer))
     const size = { width: out.columns ?? 100, height: out.rows ?? 30 }
     out.write(paint(drawPicture({ status, places, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
@@ -99,18 +99,18 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
   return { fleet, scene, ending, say, draw }
 }
 
-function placeOf(fleet: Fleet, machine: Machine): Place {
-  const { name, role, ready } = machine
-  const pid = machine.process?.pid
-  if (pid !== undefined && fleet.alive(machine)) return { name, role, life: { state: 'running', pid } }
+function placeOf(fleet: Fleet, peer: DemoPeer): Place {
+  const { name, role, ready } = peer
+  const pid = peer.process?.pid
+  if (pid !== undefined && fleet.alive(peer)) return { name, role, life: { state: 'running', pid } }
   return { name, role, life: { state: ready === undefined ? 'starting' : 'dead' } }
 }
 
 function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }: Stage): void {
-  const kill = async (machine: Machine): Promise<void> => {
-    const pid = machine.process?.pid
-    await fleet.kill(machine)
-    say(`you killed ${machine.name} (SIGKILL ${pid})`)
+  const kill = async (peer: DemoPeer): Promise<void> => {
+    const pid = peer.process?.pid
+    await fleet.kill(peer)
+    say(`you killed ${peer.name} (SIGKILL ${pid})`)
   }
   // Scale requests run in sequence, because each builds on the previous replica count.
   let scaling: Promise<void> = Promise.resolve()
@@ -141,17 +141,17 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
   const acts: Record<string, (cluster: DemoCluster) => Promise<void>> = {
     k: async () => {
       const leader = scene.nodes.find((node) => node.leader)
-      const machine = fleet.machines.find(({ name }) => name === leader?.name)
-      if (machine === undefined || !fleet.alive(machine)) say('nobody leads at this moment: wait for the election, or press r')
-      else await kill(machine)
+      const peer = fleet.peers.find(({ name }) => name === leader?.name)
+      if (peer === undefined || !fleet.alive(peer)) say('nobody leads at this moment: wait for the election, or press r')
+      else await kill(peer)
     },
     w: async () => {
-      const worker = fleet.machines.find((machine) => machine.role === 'worker' && fleet.alive(machine))
+      const worker = fleet.peers.find((peer) => peer.role === 'worker' && fleet.alive(peer))
       if (worker === undefined) say('no worker lives: press r')
       else await kill(worker)
     },
     r: async () => {
-      const dead = fleet.machines.find((machine) => !fleet.alive(machine))
+      const dead = fleet.peers.find((peer) => !fleet.alive(peer))
       if (dead === undefined) return say('all five live')
       await fleet.start(dead)
       say(`${dead.name} is back, from its directory`)

@@ -4,41 +4,41 @@ import { messageOf } from '../../base/errors.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Node } from '../../contract/nodes.js'
 import type { Task } from '../../contract/tasks.js'
-import type { Fleet, Machine } from './fleet.js'
+import type { DemoPeer, Fleet } from './fleet.js'
 
 /** Polling period while waiting; every wait has a bound of its own. */
 const pollMs = 25
 const waitMs = 30_000
 
 /** A URL that lists all managers except `without`, so that the client survives the loss of any manager. */
-export function clientUrl(fleet: Fleet, without?: Machine): string {
-  const managers = fleet.machines.filter(({ role, ready }) => role === 'manager' && ready !== undefined)
+export function clientUrl(fleet: Fleet, without?: DemoPeer): string {
+  const managers = fleet.peers.filter(({ role, ready }) => role === 'manager' && ready !== undefined)
   const token = /^skein:\/\/([^@]+)@/.exec(managers[0]?.ready?.invite?.manager ?? '')?.[1]
   return `skein://${token}@${managers
-    .filter((machine) => machine !== without)
+    .filter((peer) => peer !== without)
     .map(({ ready }) => ready?.address)
     .join(',')}`
 }
 
-export function clientUrlOf(machine: Machine, fleet: Fleet): string {
-  return clientUrl(fleet).replace(/@.*$/, `@${machine.ready?.address}`)
+export function clientUrlOf(peer: DemoPeer, fleet: Fleet): string {
+  return clientUrl(fleet).replace(/@.*$/, `@${peer.ready?.address}`)
 }
 
-export async function leaderOf(cluster: Cluster, fleet: Fleet): Promise<Machine> {
+export async function leaderOf(cluster: Cluster, fleet: Fleet): Promise<DemoPeer> {
   let leader: Node | undefined
   await until('a leader', async () => {
     leader = (await cluster.nodes.list()).items.find((node) => node.leader)
     return leader !== undefined
   })
-  return fleet.machine(leader?.name ?? '')
+  return fleet.peer(leader?.name ?? '')
 }
 
-/** Waits until exactly `count` tasks run on live machines, each in its own slot and with the desired state `running`. */
+/** Waits until exactly `count` tasks run on live peers, each in its own slot and with the desired state `running`. */
 export async function running(cluster: Cluster, fleet: Fleet, count: number): Promise<readonly Task[]> {
   let tasks: readonly Task[] = []
   await until(`${count} of ${count} running on live nodes`, async () => {
     const { items } = await cluster.tasks.list({ service: 'demo_web' })
-    const live = new Set(fleet.machines.filter((machine) => fleet.alive(machine)).map(({ name }) => name))
+    const live = new Set(fleet.peers.filter((peer) => fleet.alive(peer)).map(({ name }) => name))
     tasks = items.filter((task) => task.observed === 'running' && live.has(task.nodeName ?? ''))
     const wanted = tasks.filter(({ desired }) => desired === 'running')
     return wanted.length === count && tasks.length === count && new Set(wanted.map(({ slot }) => slot)).size === count

@@ -27,7 +27,7 @@ export async function rollOutGood(cluster: Cluster): Promise<string | undefined>
 /** Rolls out a release that crashes, and returns why it was rolled back. @throws if the rollout ends in any other way */
 export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: string; readonly lines: readonly string[] }> {
   const command = [process.execPath, '-e', `console.error('${lastWords}'); process.exit(1)`]
-  // On a busy machine, even a crash takes its time.
+  // On a busy host, even a crash takes its time.
   const patient = { ...update, monitorMs: 30_000 }
   try {
     await cluster.services.update(service, (spec) => ({ ...spec, update: patient, task: { ...spec.task, command } }), {

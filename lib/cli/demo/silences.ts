@@ -1,10 +1,10 @@
 /** The demo's network partitions: a node that is briefly cut off keeps its tasks, and no task starts twice. */
 import { connect } from '../../client/connect.js'
-import type { Fleet, Machine } from './fleet.js'
+import type { DemoPeer, Fleet } from './fleet.js'
 import { addressOf, clientUrl, clientUrlOf, fetchText, leaderOf, running, since, until } from './observe.js'
 import type { DemoCluster, Stage } from './stage.js'
 
-/** How long a machine is cut off: enough for an election, less than a node may be silent before its tasks move. */
+/** How long a host is cut off: enough for an election, less than a node may be silent before its tasks move. */
 const silenceMs = 4_000
 /** How long to watch for a late restart after the partition heals. */
 const calmMs = 1_500
@@ -49,7 +49,7 @@ export async function playSilences({ fleet, cluster, ms, check }: Stage): Promis
 
 async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void> {
   const before = await Replicas.now(cluster)
-  const worker = fleet.machines.find(({ name, role }) => role === 'worker' && before.nodes.has(name))
+  const worker = fleet.peers.find(({ name, role }) => role === 'worker' && before.nodes.has(name))
   if (worker === undefined) throw new Error('no worker has a replica')
   await check(`${worker.name}, a worker, is cut off for ${silenceMs / 1_000} s: every replica answers`, async () => {
     const fromMs = performance.now()
@@ -70,7 +70,7 @@ async function silenceWorker({ fleet, cluster, ms, check }: Stage): Promise<void
 
 /** A snapshot of the service: all task ids, and the URLs of the running tasks. */
 class Replicas {
-  /** Machines with a replica. */
+  /** Hosts with a replica. */
   readonly nodes: ReadonlySet<string>
   readonly #attempts: readonly string[]
   readonly #urls: ReadonlyMap<string, string>
@@ -117,7 +117,7 @@ function attemptsOf(tasks: readonly { readonly id: string }[]): readonly string[
 }
 
 /** Waits until the manager itself knows what was written while it was cut off. */
-async function follows(fleet: Fleet, manager: Machine): Promise<void> {
+async function follows(fleet: Fleet, manager: DemoPeer): Promise<void> {
   const own = await connect(clientUrlOf(manager, fleet))
   try {
     await until(`${manager.name} follows`, async () => (await own.kv.get('behind-its-back', { stale: true })) !== undefined)

@@ -40,7 +40,7 @@ export async function foundCluster(
   if (invite === undefined) throw new Error('m1 gave no join strings')
   const leaderMs = performance.now()
   say('m1 founded the cluster and leads')
-  await Promise.all(others.map((machine) => fleet.start(machine, invite[machine.role])))
+  await Promise.all(others.map((peer) => fleet.start(peer, invite[peer.role])))
   const cluster = await connect(clientUrl(fleet))
   await until('five nodes ready, three of them voters', async () => {
     const { items } = await cluster.nodes.list()
@@ -174,7 +174,7 @@ async function playOn(
   })
   await playSilences({ fleet, cluster, ms, check })
   await check('5 of 5 run on live nodes after a worker was killed', async () => {
-    await fleet.kill(fleet.machine('w1'))
+    await fleet.kill(fleet.peer('w1'))
     const workerKilledMs = performance.now()
     await running(cluster, fleet, 5)
     ms.healedAfterWorkerKill = since(workerKilledMs)

@@ -9,7 +9,7 @@ import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
 import { parsePorts } from '../../model/short-ports.js'
 import { count, fileMode, memoryBytes, pairOf } from '../flags.js'
-import type { Surroundings } from './setting.js'
+import type { FlagWorld } from './setting.js'
 
 type Fields = Readonly<Record<string, unknown>>
 /** Maps a key of the flag to the fields that it sets. The model validates the result. */
@@ -93,7 +93,7 @@ export function portText({ target, published, address, protocol, mode, name, bal
   return [protocol === 'udp' ? `${numbers}/udp` : numbers, mode === 'host' && mode, name, balance].filter(Boolean).join(' ')
 }
 
-export function mountIn(text: string, { cwd, env }: Surroundings): Mount {
+export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {
   const bases = { dir: cwd, home: env.HOME }
   if (/^[-a-z]+[=,]/.test(text)) {
     const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount
@@ -108,7 +108,7 @@ export function mountIn(text: string, { cwd, env }: Surroundings): Mount {
 }
 
 /** The engine takes a seccomp profile as text, so its file is read here. */
-export function securityOptionIn(text: string, { cwd }: Surroundings): string {
+export function securityOptionIn(text: string, { cwd }: FlagWorld): string {
   const file = seccompFileOf(text)
   if (file === undefined) return text
   const path = resolve(cwd, file)

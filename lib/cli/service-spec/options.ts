@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import { gathered } from '../flags.js'
 import type { Change } from './change.js'
 import { mountIn } from './long-flags.js'
-import type { ListSetting, Setting, Surroundings, ValueSetting } from './setting.js'
+import type { FlagWorld, ListSetting, Setting, ValueSetting } from './setting.js'
 import { settings } from './settings.js'
 
 /** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
@@ -24,7 +24,7 @@ export const modes = {
 } as const
 
 /** The flags of `service create`. */
-export function addSpecOptions(command: Command, surroundings: Surroundings): Command {
+export function addSpecOptions(command: Command, surroundings: FlagWorld): Command {
   command.option('--name <name>', 'name of the service (default: the image or command with a random ending)')
   for (const option of createOptions(surroundings)) command.addOption(option)
   for (const setting of settings) {
@@ -36,7 +36,7 @@ export function addSpecOptions(command: Command, surroundings: Surroundings): Co
 }
 
 /** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `refuseMixedForms`. */
-export function addChangeOptions(command: Command, surroundings: Surroundings): Command {
+export function addChangeOptions(command: Command, surroundings: FlagWorld): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
   for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
   for (const setting of settings) {
@@ -60,7 +60,7 @@ export function addChangeOptions(command: Command, surroundings: Surroundings): 
 export function changesFrom(
   form: 'create' | 'update',
   options: OptionValues,
-  { fileEnv, ...surroundings }: Surroundings & { readonly fileEnv: Readonly<Record<string, string>> },
+  { fileEnv, ...surroundings }: FlagWorld & { readonly fileEnv: Readonly<Record<string, string>> },
 ): readonly Change[] {
   return settings.flatMap((setting): readonly Change[] => {
     if (setting.kind === 'value') {
@@ -110,7 +110,7 @@ export function refuseMixedForms(form: 'create' | 'update', options: OptionValue
   }
 }
 
-function valueOption(setting: ValueSetting, surroundings: Surroundings, none: readonly string[] = []): Option {
+function valueOption(setting: ValueSetting, surroundings: FlagWorld, none: readonly string[] = []): Option {
   const { placeholder, words, fallback, choices } = setting
   const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' takes it away" : `; ${none[0]} takes it away`
   if (placeholder === '') return optionOf(setting, words)
@@ -119,7 +119,7 @@ function valueOption(setting: ValueSetting, surroundings: Surroundings, none: re
   return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
 }
 
-function listOption(setting: ListSetting, surroundings: Surroundings): Option {
+function listOption(setting: ListSetting, surroundings: FlagWorld): Option {
   return optionOf(setting, `${setting.words}; may be repeated`).argParser(gathering(setting, surroundings))
 }
 
@@ -141,7 +141,7 @@ function isNegative({ flag }: Setting): boolean {
 }
 
 /** Flags outside the table of settings. They describe a whole service. */
-function createOptions(surroundings: Surroundings): readonly Option[] {
+function createOptions(surroundings: FlagWorld): readonly Option[] {
   return [
     new Option('--mode <mode>', 'a number of tasks or one on each node; a job runs to completion').choices(Object.keys(modes)),
     new Option('-v, --volume <mount>', 'the same as --mount').argParser(gathering({ parse: mountIn }, surroundings)),
@@ -154,7 +154,7 @@ function envFileOption(): Option {
 
 function gathering(
   { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
-  surroundings: Surroundings,
+  surroundings: FlagWorld,
 ): (text: string, before?: unknown[]) => unknown[] {
   return (text, before = []) => {
     const item = parse(text, surroundings)
@@ -171,7 +171,7 @@ function attributeOf(flag: string): string {
   return new Option(`--${flag}`).attributeName()
 }
 
-function parsed({ flag, parse }: ValueSetting, text: string, surroundings: Surroundings): unknown {
+function parsed({ flag, parse }: ValueSetting, text: string, surroundings: FlagWorld): unknown {
   try {
     return parse(text, surroundings)
   } catch (error) {

@@ -19,10 +19,10 @@ import {
   asMemory,
   asName,
   asText,
+  type FlagWorld,
   ofPair,
   type Pair,
   type Setting,
-  type Surroundings,
 } from './setting.js'
 
 export const settings: readonly Setting[] = [
@@ -276,7 +276,7 @@ function inGroup(group: string, members: readonly Setting[]): readonly Setting[]
 }
 
 /** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
-function variable(text: string, { env }: Surroundings): Pair | undefined {
+function variable(text: string, { env }: FlagWorld): Pair | undefined {
   const equals = text.indexOf('=')
   if (equals >= 0) return [text.slice(0, equals), text.slice(equals + 1)]
   const value = env[text]

@@ -7,7 +7,7 @@ import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 /** Every address of a host; rejects when it has none. */
 export type Lookup = (host: string) => Promise<readonly string[]>
 
-/** How long a DNS answer is cached. Pods and machines change their addresses. */
+/** How long a DNS answer is cached. Pods and hosts change their addresses. */
 const lookupMs = 15_000
 /** The longest wait for DNS, so that a slow lookup does not hold up the other addresses. */
 const waitMs = 2_000

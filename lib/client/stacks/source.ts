@@ -14,7 +14,7 @@ export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
   const { name, file, text, loaded, env, profiles } = given
-  // A text that is missing by mistake must never fall back to the files of this machine.
+  // A text that is missing by mistake must never fall back to the files of this host.
   if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)
     throw invalidOption('source', `${call}: expected exactly one of { file }, { name, text } and { loaded }`, undefined)
   if (loaded !== undefined) {

@@ -1,4 +1,4 @@
-import type { RouteUpdate, ServiceVariable } from '../../model/catalog.js'
+import type { CatalogUpdate, ServiceVariable } from '../../model/catalog.js'
 import type { NodeDescription } from '../../model/node.js'
 import type { ResolvedServiceSpec } from '../../model/service.js'
 import type { DesiredState, TaskState } from '../../model/task.js'
@@ -107,8 +107,8 @@ export interface Assignments {
   /** Configs follow the same rules as secrets. */
   readonly configs?: readonly AssignedPayload[]
   readonly dropConfigs?: readonly string[]
-  /** Changes to the routes of the whole cluster. A `complete` message without this field means that there are no routes. */
-  readonly routes?: RouteUpdate
+  /** Changes to the catalog, under the name that every release sends. A `complete` message without it empties the catalog. */
+  readonly routes?: CatalogUpdate
   readonly managers?: readonly ManagerAddress[]
 }
 

@@ -34,7 +34,7 @@ export interface OwnHealth {
 export interface LoadRow extends OwnHealth {
   /** Incremented with each report, so that a report with unchanged values still counts as fresh. */
   readonly count: number
-  /** Used part of the machine's CPU, 0..1, a moving average. */
+  /** Used part of the host's CPU, 0..1, a moving average. */
   readonly cpu: number
   readonly memoryFreeBytes: number
   /** Capacity that no task has reserved. */

@@ -17,7 +17,7 @@ export interface Attachment {
 }
 
 /** What the driver has prepared for a container. */
-export interface Surroundings {
+export interface ContainerSetting {
   readonly node: string
   readonly image: string
   readonly mounts: readonly Dockerode.MountSettings[]
@@ -59,7 +59,7 @@ export function endpointOf({ id, aliases }: Attachment): Dockerode.EndpointSetti
   return { NetworkID: id, Aliases: [...aliases] }
 }
 
-export function createBody(task: Assigned, around: Surroundings) {
+export function createBody(task: Assigned, around: ContainerSetting) {
   const { id, service, serviceName = service, slot, spec } = task
   const { container = {} } = spec
   const { network } = around
@@ -94,7 +94,7 @@ export function createBody(task: Assigned, around: Surroundings) {
   }
 }
 
-function hostConfig({ spec }: Assigned, around: Surroundings) {
+function hostConfig({ spec }: Assigned, around: ContainerSetting) {
   const { container = {}, limit } = spec
   return {
     NetworkMode: container.networkMode ?? around.network?.name,
@@ -132,7 +132,7 @@ function hostConfig({ spec }: Assigned, around: Surroundings) {
 }
 
 /** A task's port has `published` only in host mode. The peer itself listens on the other published ports. */
-function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPorts }: Surroundings) {
+function portBindings({ ports = [], container }: Assigned['spec'], { forwardsPorts }: ContainerSetting) {
   const bindings: Record<string, { HostIp: string; HostPort: string }[]> = {}
   for (const { target, protocol, published, address = '' } of container?.networkMode === undefined ? ports : []) {
     const key = `${target}/${protocol}`
@@ -158,7 +158,7 @@ function deviceOf(device: string): Dockerode.DeviceMapping {
 }
 
 /** Bounds `json-file`, which by default grows until the disk is full. */
-function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: Surroundings['log']) {
+function logConfig(driver: string, options: object | undefined, { bytesMax, filesMax, isLeftToEngine }: ContainerSetting['log']) {
   const bounds = driver === 'json-file' && !isLeftToEngine && { 'max-size': String(bytesMax), 'max-file': String(filesMax) }
   return { Type: driver, Config: { ...bounds, ...options } }
 }

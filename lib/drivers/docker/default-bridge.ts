@@ -21,7 +21,7 @@ const device = 'docker0'
 export class DefaultBridge {
   readonly #engine: Engine
   readonly #node: string
-  /** Only one peer of a machine can serve names on the bridge. The kernel frees this abstract socket when the peer ends. */
+  /** Only one peer of a host can serve names on the bridge. The kernel frees this abstract socket when the peer ends. */
   readonly #lock = createServer((socket) => socket.destroy()).unref()
   #claimed: Promise<NetworkBridge | undefined> | undefined
 

@@ -14,7 +14,7 @@ import { LogShelf } from '../log-shelf.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
-import { containerName, createBody, endpointOf, type ImageConfig, imageHealthOf, type Surroundings } from './create-body.js'
+import { type ContainerSetting, containerName, createBody, endpointOf, type ImageConfig, imageHealthOf } from './create-body.js'
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
@@ -31,7 +31,7 @@ import { PayloadFiles } from './payload-files.js'
 import { TaskData } from './task-data.js'
 
 /**
- * Runs each task as a container of the Docker engine on this machine. Containers survive a crash of the peer, and its next start
+ * Runs each task as a container of the Docker engine on this host. Containers survive a crash of the peer, and its next start
  * takes them over. See docs/guides/containers.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @example
@@ -297,7 +297,7 @@ class DockerDriver {
     return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
   }
 
-  async #createBounded(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
+  async #createBounded(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
     const { driver = around.log.driver, options } = task.spec.container?.logging ?? {}
     if (driver !== 'json-file' || around.log.driver !== driver) return await this.#create(task, around, signal)
     // With a size of its own, a task would show that size and not the engine's.
@@ -308,7 +308,7 @@ class DockerDriver {
     )
   }
 
-  async #create(task: Assigned, around: Surroundings, signal: AbortSignal): Promise<string> {
+  async #create(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted()
     const name = containerName(task)
     // A variant was chosen for its platform already.

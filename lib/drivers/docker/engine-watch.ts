@@ -32,7 +32,7 @@ export function hidesBridges(info: EngineInfo): boolean {
 /** Running containers notice a lost engine at once, so this period matters only for idle nodes, hangs and disks. */
 const healthyPeriodMs = 5_000
 const troubledPeriodMs = 1_000
-/** With a shorter deadline, an engine that starts many containers on a small machine would count as slow. */
+/** With a shorter deadline, an engine that starts many containers on a small host would count as slow. */
 export const answerWithinMs = 10_000
 /** Below this, containers fail in obscure ways. A larger reserve would shut out nodes that can still run small images. */
 const freeBytesMin = 32 * 1024 ** 2

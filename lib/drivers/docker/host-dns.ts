@@ -1,25 +1,25 @@
-/** Works out a container's DNS settings from those of the machine. The engine's API does not report them. */
+/** Works out a container's DNS settings from those of the host. The engine's API does not report them. */
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 
-export interface MachineDns {
+export interface HostDns {
   readonly servers: readonly string[]
-  /** The servers behind systemd-resolved, if the machine asks only its stub. Otherwise the same as `servers`. */
+  /** The servers behind systemd-resolved, if the host asks only its stub. Otherwise the same as `servers`. */
   readonly upstream: readonly string[]
   readonly options: readonly string[]
 }
 
 const stubAddress = '127.0.0.53'
 
-export async function machineDns(): Promise<MachineDns> {
+export async function hostDns(): Promise<HostDns> {
   const files = ['/etc/docker/daemon.json', '/etc/resolv.conf', '/run/systemd/resolve/resolv.conf']
   // Each file is optional.
   const [daemon = '', system = '', resolved = ''] = await Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')))
-  return readMachineDns(daemon, system, resolved)
+  return readHostDns(daemon, system, resolved)
 }
 
 /** Takes the texts of the three files. Pure. */
-export function readMachineDns(daemon: string, system: string, resolved: string): MachineDns {
+export function readHostDns(daemon: string, system: string, resolved: string): HostDns {
   const linesOf = (text: string, key: string): readonly string[][] =>
     text.split('\n').flatMap((line) => {
       const [first, ...words] = line
@@ -49,12 +49,12 @@ function listIn(daemon: string, key: string): readonly string[] | undefined {
 
 /**
  * Decides who answers other names. The container asks the `next` servers itself, also while the peer is down. It cannot reach a
- * server on the machine's loopback, such as systemd-resolved, so the node forwards to those. Pure.
+ * server on the host's loopback, such as systemd-resolved, so the node forwards to those. Pure.
  */
 export function planServers(
   own: readonly string[],
   isInternal: boolean,
-  { servers, upstream }: MachineDns,
+  { servers, upstream }: HostDns,
 ): Record<'next' | 'forwardTo', readonly string[]> {
   if (own.length > 0) return { next: own, forwardTo: [] }
   const next = upstream.filter((address) => isIP(address) === 4 && !address.startsWith('127.'))
@@ -65,10 +65,10 @@ export function planServers(
  * With any `ndots` option, the engine's resolver keeps names without a dot to itself, and so hides every service. Returns the
  * options that replace such a list, or undefined if the list may stay. Pure.
  */
-export function planOptions(own: readonly string[], machine: MachineDns): readonly string[] | undefined {
-  const given = (own.length > 0 ? own : machine.options).flatMap((option) => option.split(/\s+/))
+export function planOptions(own: readonly string[], host: HostDns): readonly string[] | undefined {
+  const given = (own.length > 0 ? own : host.options).flatMap((option) => option.split(/\s+/))
   const kept = given.filter((option) => !option.startsWith('ndots'))
   if (kept.length === given.length) return undefined
-  // For an empty list the engine takes the machine's. Two attempts are the default of glibc and musl.
+  // For an empty list the engine takes the host's. Two attempts are the default of glibc and musl.
   return kept.length > 0 ? kept : ['attempts:2']
 }

@@ -1,4 +1,4 @@
-/** Tells a container that ended with its engine or its machine from one that ended by itself. */
+/** Tells a container that ended with its engine or its host from one that ended by itself. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
@@ -12,7 +12,7 @@ const codesOfRecovery = [137, 255]
 
 /** @throws if the engine does not answer */
 export async function endedWithHost(engine: Engine, state: Ended): Promise<boolean> {
-  const [startedAtMs, isStopping] = await Promise.all([engineStartMs(engine), isMachineStopping()])
+  const [startedAtMs, isStopping] = await Promise.all([engineStartMs(engine), isHostStopping()])
   return isStopping || endedBeforeEngineStart(state, startedAtMs)
 }
 
@@ -42,7 +42,7 @@ async function engineStartMs(engine: Engine): Promise<number> {
 }
 
 /** At a shutdown, systemd may signal the containers before it stops their engine and the peer. */
-function isMachineStopping(): Promise<boolean> {
+function isHostStopping(): Promise<boolean> {
   if (!existsSync('/run/systemd/system')) return Promise.resolve(false)
   return new Promise((resolve) =>
     // The command fails in every state except `running`, so only its output counts.

@@ -2,7 +2,7 @@
 import type Dockerode from 'dockerode'
 import { type Engine, ignoring } from './engine.js'
 
-/** The 32-bit architecture that a 64-bit machine also runs. */
+/** The 32-bit architecture that a 64-bit host also runs. */
 const alsoRuns: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 /** Other spellings of architectures that the engine accepts. */
 const architectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armhf: 'arm', i386: '386' }

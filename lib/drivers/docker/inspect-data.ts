@@ -1,4 +1,4 @@
-/** Looks at what an engine's machine has under the name of a volume, or at a path. */
+/** Looks at what an engine's host has under the name of a volume, or at a path. */
 import { createHash } from 'node:crypto'
 import type { BigIntStats } from 'node:fs'
 import { opendir, stat } from 'node:fs/promises'

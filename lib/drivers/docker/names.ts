@@ -5,7 +5,7 @@ import type { Assigned, DriverHost } from '../driver.js'
 import type { ContainerPhase } from './container-unit.js'
 import type { Attachment } from './create-body.js'
 import { type EngineInfo, whyBridgesHide } from './engine-watch.js'
-import { machineDns, planOptions, planServers } from './host-dns.js'
+import { hostDns, planOptions, planServers } from './host-dns.js'
 
 export interface Naming {
   readonly networks: readonly Attachment[]
@@ -28,13 +28,13 @@ export class Names {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }
-    const machine = await machineDns()
+    const host = await hostDns()
     const { servers = [], options = [] } = task.spec.container?.dns ?? {}
     const isInternal = task.spec.networks.every(({ engine }) => engine?.internal === true)
     // Without the engine's resolver there must be no next server: musl asks all servers at once and takes the first answer.
     const { next, forwardTo } = bridges[0].isShared
-      ? { next: [], forwardTo: machine.servers }
-      : planServers(servers, isInternal, machine)
+      ? { next: [], forwardTo: host.servers }
+      : planServers(servers, isInternal, host)
     const container = { service: task.service, bridges, forwardTo }
     try {
       const hidden = whyBridgesHide(info)
@@ -53,8 +53,8 @@ export class Names {
       // The engine would answer an alias itself, with this node's containers only, whether they are healthy or not.
       networks: networks.map((network) => (network.bridge === undefined ? network : { ...network, aliases: [] })),
       dnsServers: [dnsAddressOf(bridges[0]), ...next],
-      // A service's name must win over the machine's search domains. The engine's resolver sets the same option.
-      dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, machine),
+      // A service's name must win over the host's search domains. The engine's resolver sets the same option.
+      dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, host),
     }
   }
 

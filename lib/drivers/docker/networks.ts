@@ -151,10 +151,10 @@ function networksOf({ spec }: Assigned): readonly NetworkRef[] {
   return spec.container?.networkMode === undefined ? spec.networks : []
 }
 
-/** A bridge on one of these subnets would cut the machine off from addresses that it reaches today. */
+/** A bridge on one of these subnets would cut the host off from addresses that it reaches today. */
 async function takenSubnets(listed: readonly Listed[]): Promise<Subnet[]> {
   const ofEngine = listed.flatMap(({ IPAM }) => IPAM?.Config ?? []).map((config) => config.Subnet)
-  const ofMachine = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ cidr }) => cidr))
+  const ofHost = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ cidr }) => cidr))
   const routes = await readFile('/proc/net/route', 'utf8').catch(() => '') // only Linux has the file
-  return [...ofEngine, ...ofMachine].flatMap((text) => parseSubnet(text ?? '') ?? []).concat(routedSubnets(routes))
+  return [...ofEngine, ...ofHost].flatMap((text) => parseSubnet(text ?? '') ?? []).concat(routedSubnets(routes))
 }

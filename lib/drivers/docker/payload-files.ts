@@ -17,7 +17,7 @@ const digestChars = 16
 
 export class PayloadFiles {
   readonly #memory: string
-  /** Configs may lie on disk, so they also work on a machine without a tmpfs. */
+  /** Configs may lie on disk, so they also work on a host without a tmpfs. */
   readonly #root: string
   readonly #prefix: string
 

@@ -96,7 +96,7 @@ function unreachable(error: unknown, { signal }: RegistryAccess): Refusal {
   return { type: 'unreachable', why: signal.aborted ? 'no answer in time' : messageOf(error).trim() }
 }
 
-/** Trusts what an engine on this machine trusts: the system's authorities, and those in its directory for the registry. */
+/** Trusts what an engine on this host trusts: the system's authorities, and those in its directory for the registry. */
 async function authoritiesFor(registry: string): Promise<readonly string[]> {
   const dir = `/etc/docker/certs.d/${registry}`
   const own = (await readdir(dir).catch(() => [])).filter((name) => name.endsWith('.crt')).map((name) => `${dir}/${name}`)

@@ -1,4 +1,4 @@
-/** Finds the socket of this machine's engine. */
+/** Finds the socket of this host's engine. */
 import { accessSync, constants, statSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -7,7 +7,7 @@ export const defaultSocket = '/var/run/docker.sock'
 /**
  * Returns the Unix socket in DOCKER_HOST, or else the first usual socket that this user may open. Failing that, returns a
  * socket that is closed to this user, so that the driver names the cause. A DOCKER_HOST of another kind gives undefined,
- * because secrets and ports need the engine on the peer's machine.
+ * because secrets and ports need the engine on the peer's host.
  */
 export function findEngineSocket(env: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
   const { DOCKER_HOST: host, XDG_RUNTIME_DIR: runtime, HOME: home } = env

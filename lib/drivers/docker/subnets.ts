@@ -2,7 +2,7 @@
 import { hashText, mix } from '../../base/hash.js'
 import { formatIPv4, formatSubnet, overlaps, type Subnet } from '../../model/subnet.js'
 
-/** Room for 1,024 networks. The second pool (RFC 2544) serves machines that route all of 10.0.0.0/8 elsewhere. */
+/** Room for 1,024 networks. The second pool (RFC 2544) serves hosts that route all of 10.0.0.0/8 elsewhere. */
 export const defaultPools = ['10.208.0.0/12', '198.18.0.0/15']
 /** A /22 holds 509 containers in its lower half. A larger subnet would leave room for fewer networks than a cluster may have. */
 export const subnetSize = 1024

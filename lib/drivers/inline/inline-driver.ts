@@ -3,7 +3,7 @@ import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
-import { machineShare } from '../host-share.js'
+import { hostShare } from '../host-share.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
 import { LogShelf } from '../log-shelf.js'
@@ -67,7 +67,7 @@ export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
     name: 'inline',
     abilities: [],
     async describe() {
-      const { cpus, memoryBytes } = machineShare()
+      const { cpus, memoryBytes } = hostShare()
       return {
         cpus,
         memoryBytes,

@@ -127,7 +127,7 @@ const reading = new Map<number, Promise<string>>()
 
 /** Returns '' if the process has ended, belongs to another user, or cannot be read within `readMaxMs`. */
 function readEnvironment(pid: number): Promise<string> {
-  // Every start reads all processes of the machine. Callbacks cost a third of what file handles and abortable timers do.
+  // Every start reads all processes of the host. Callbacks cost a third of what file handles and abortable timers do.
   const text =
     reading.get(pid) ??
     new Promise<string>((resolve) => {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, DriverDescription, KeptLog, RuntimeDriver, Unit } from '../driver.js'
-import { machineShare } from '../host-share.js'
+import { hostShare } from '../host-share.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { LogShelf, unitPrefix } from '../log-shelf.js'
 import { readyCommand } from './command.js'
@@ -108,7 +108,7 @@ class ProcessDriver implements RuntimeDriver {
   }
 
   async describe(): Promise<DriverDescription> {
-    const { cpus, memoryBytes } = machineShare()
+    const { cpus, memoryBytes } = hostShare()
     return {
       cpus,
       memoryBytes,
@@ -142,7 +142,7 @@ class ProcessDriver implements RuntimeDriver {
         return opened
       },
       beforeSpawn: () => {
-        // Create the directory first, because the guardian's arguments reveal its name to every user of this machine.
+        // Create the directory first, because the guardian's arguments reveal its name to every user of this host.
         this.#files.claim()
         this.#guardian.ensure()
         if (secrets.size === 0 && configs.size === 0) return

@@ -78,7 +78,7 @@ function isProcessOneAnInit(): boolean {
   try {
     return readlinkSync('/proc/1/exe') !== readlinkSync('/proc/self/exe')
   } catch {
-    return true // process 1 belongs to another user, so assume the machine's init
+    return true // process 1 belongs to another user, so assume the host's init
   }
 }
 

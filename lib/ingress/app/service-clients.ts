@@ -6,8 +6,8 @@ import { SkeinError } from '../../base/errors.js'
 import { type HostPort, parseHostPort } from '../../base/host-port.js'
 import type { Random } from '../../base/random.js'
 import type { Endpoint, Endpoints, FetchDispatcher } from '../../contract/networks.js'
-import { Balancer, portByName, portByNumber, type RouteTable } from '../../discovery/index.js'
-import type { ServiceRoute, TaskRoute } from '../../model/catalog.js'
+import { Balancer, type Catalog, portByName, portByNumber } from '../../discovery/index.js'
+import type { CatalogService, CatalogTask } from '../../model/catalog.js'
 import { parseTaskId } from '../../model/task.js'
 import type { LocalAddress } from '../destination.js'
 import { destinationAt } from '../destination.js'
@@ -17,7 +17,7 @@ import { serviceAgent } from './service-agent.js'
 import { connectToAny, ServicePool } from './service-pool.js'
 
 export interface ClientsWorld {
-  readonly routes: RouteTable
+  readonly catalog: Catalog
   readonly clock: Clock
   readonly random: Random
   /** The endpoints that gossip has brought. They include announced apps, and services that declare no ports. */
@@ -36,7 +36,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
 
   constructor(world: ClientsWorld) {
     this.#world = world
-    this.#balancer = new Balancer(world.routes, world.random)
+    this.#balancer = new Balancer(world.catalog, world.random)
     this.pool = new ServicePool({ ...world, balancer: this.#balancer })
   }
 
@@ -47,9 +47,9 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     const known = listed(service.id)
     const ineligible = new Set(known.filter(({ eligible }) => !eligible).map(({ task }) => task))
     const task = this.#balancer.pick({ service: service.id, balance: 'round-robin' }, clock.now(), ineligible)
-    // Gossip may report a new task before the routes do.
+    // Gossip may report a new task before the catalog does.
     if (task === undefined)
-      return this.#eligible(known.filter((each) => this.#world.routes.task(each.task)?.state === 'starting'))[0]
+      return this.#eligible(known.filter((each) => this.#world.catalog.task(each.task)?.state === 'starting'))[0]
     if (this.#balancer.silentNodes.has(task.node)) return undefined
     return known.find((each) => each.task === task.id) ?? endpointOf(service, task)
   }
@@ -80,12 +80,12 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     return fetchDispatcher(this.agent()) as unknown as FetchDispatcher
   }
 
-  #routeOf(name: string): ServiceRoute | undefined {
+  #routeOf(name: string): CatalogService | undefined {
     if (typeof name !== 'string' || name === '')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'service: expected the name or id of a service', { option: 'service' })
-    const { routes, silentNodes } = this.#world
+    const { catalog, silentNodes } = this.#world
     this.#balancer.silentNodes = silentNodes()
-    return routes.named(name) ?? routes.service(name)
+    return catalog.named(name) ?? catalog.service(name)
   }
 
   /** Undefined if the host is not a service. A URL without a port arrives as 80, and means the service's main port. */
@@ -114,7 +114,7 @@ function addressOf({ announced, host, ports }: Endpoint, number: number): HostPo
 }
 
 /** For a task whose gossip this node does not receive, because it runs no task on the same network. */
-function endpointOf({ id: service, name, networks, ports }: ServiceRoute, task: TaskRoute): Endpoint {
+function endpointOf({ id: service, name, networks, ports }: CatalogService, task: CatalogTask): Endpoint {
   const slot = parseTaskId(task.id)?.slot ?? 0
   const published = ports.filter((port) => port.published !== undefined)
   return {

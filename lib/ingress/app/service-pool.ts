@@ -24,7 +24,7 @@ interface Connection {
 
 /** Below the keep-alive time of common servers, so that no server closes a connection just as a request is sent. */
 const idleMs = 1_500
-/** A task that has left or refused is passed over for this long. By then the routes have the change too. */
+/** A task that has left or refused is passed over for this long. By then the catalog has the change too. */
 const avoidMs = 1_000
 /** After this time the next address is tried. It allows for one lost SYN. */
 const attemptMs = 1_500

@@ -1,4 +1,4 @@
-/** The peer's side of the ingress: holds the routes and the local tasks, and keeps a proxy running while one is needed. */
+/** The peer's side of the ingress: holds the catalog and the local tasks, and keeps a proxy running while one is needed. */
 
 import type { TaskTraffic } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
@@ -8,14 +8,14 @@ import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
-import { RouteTable } from '../../discovery/catalog.js'
+import { Catalog } from '../../discovery/catalog.js'
 import type { Unit } from '../../drivers/driver.js'
-import type { RouteUpdate, ServiceRoute } from '../../model/catalog.js'
+import type { CatalogService, CatalogUpdate } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Call } from '../channel.js'
-import { type Member, type Surroundings, surroundingsOf } from '../other-nodes.js'
+import { type Member, type OtherNodes, otherNodesOf } from '../other-nodes.js'
 import type { LocalTask } from '../proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity } from '../proxy/node-proxy.js'
 import { type StartedProxy, startProxy } from '../start-proxy.js'
@@ -50,7 +50,7 @@ const servingMs = 1_500
 const membersMs = 20
 
 export class Ingress implements TaskTraffic {
-  readonly routes = new RouteTable()
+  readonly catalog = new Catalog()
   readonly names: NodeNames
   readonly #world: IngressWorld
   readonly #ports: TaskPorts
@@ -75,11 +75,11 @@ export class Ingress implements TaskTraffic {
     this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
     this.names = new NodeNames({
       ...world,
-      routes: this.routes,
+      catalog: this.catalog,
       ports: this.#ports,
       call: this.call,
       atMost: (timeoutMs, answer, signal) => this.#atMost(timeoutMs, answer, signal),
-      silentNodes: () => (this.#silentNodes ??= this.#surroundings().silentNodes),
+      silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
     })
     this.#tickets = new Tickets({
       pool: world.pool,
@@ -112,9 +112,9 @@ export class Ingress implements TaskTraffic {
     })
   }
 
-  setRoutes(update: RouteUpdate): void {
-    this.routes.apply(update)
-    this.#send('setRoutes', update)
+  updateCatalog(update: CatalogUpdate): void {
+    this.catalog.apply(update)
+    this.#send('updateCatalog', update)
     if (update.services.length > 0) this.#followDrainTimes(update.services)
     if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
     else this.#retireIfUnused()
@@ -134,7 +134,7 @@ export class Ingress implements TaskTraffic {
     this.names.hold(task)
     if (!isReachable(task.spec)) return
     this.#ports.claim(task)
-    const local = { ...localTaskOf(task, unit), drainMs: this.routes.service(task.service)?.drainMs }
+    const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
     this.#tasks.set(task.id, local)
     this.#send('setTask', task.id, local)
     if (this.#needsProxyFor(local)) this.#startProxy()
@@ -168,7 +168,7 @@ export class Ingress implements TaskTraffic {
 
   /** Handles `agent.proxy`, which only managers may call. */
   async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
-    if (this.routes.services().length === 0) return { problem: 'no service has a route or a port' }
+    if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
     return await this.call('answerLeader', request)
   }
 
@@ -185,7 +185,7 @@ export class Ingress implements TaskTraffic {
 
   /** Empty while this node passes clients to the services that it knows. */
   async whyNotServing(): Promise<readonly string[]> {
-    if (!this.routes.services().some((service) => this.#needsProxy(service)) && this.#proxy === undefined) return []
+    if (!this.catalog.services().some((service) => this.#needsProxy(service)) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
     return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
   }
@@ -210,17 +210,17 @@ export class Ingress implements TaskTraffic {
     this.#overdue.abort()
   }
 
-  #followDrainTimes(services: readonly ServiceRoute[]): void {
+  #followDrainTimes(services: readonly CatalogService[]): void {
     for (const { drainMs = 0 } of services) this.#longestDrainMs = Math.max(this.#longestDrainMs, drainMs)
     for (const [id, was] of this.#tasks) {
-      const { drainMs } = this.routes.service(was.service) ?? was
+      const { drainMs } = this.catalog.service(was.service) ?? was
       if (drainMs === was.drainMs) continue
       this.#tasks.set(id, { ...was, drainMs })
       this.#send('setTask', id, { ...was, drainMs })
     }
   }
 
-  #needsProxy({ ports, routes }: ServiceRoute): boolean {
+  #needsProxy({ ports, routes }: CatalogService): boolean {
     return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
   }
 
@@ -246,7 +246,7 @@ export class Ingress implements TaskTraffic {
     this.#send('setHttpPorts', this.#world.options.httpPorts)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
-    this.#send('setRoutes', this.routes.snapshot())
+    this.#send('updateCatalog', this.catalog.snapshot())
     this.names.resend()
   }
 
@@ -273,7 +273,7 @@ export class Ingress implements TaskTraffic {
 
   #retireIfUnused(): void {
     if (this.names.needsProxy) return
-    if (this.#proxy !== undefined && this.#tasks.size === 0 && this.routes.services().length === 0) void this.#retire()
+    if (this.#proxy !== undefined && this.#tasks.size === 0 && this.catalog.services().length === 0) void this.#retire()
   }
 
   async #retire(): Promise<void> {
@@ -294,13 +294,13 @@ export class Ingress implements TaskTraffic {
   }
 
   #sendMembers(): void {
-    this.#send('setSurroundings', this.#surroundings())
+    this.#send('setOtherNodes', this.#otherNodes())
   }
 
-  #surroundings(): Surroundings {
+  #otherNodes(): OtherNodes {
     const { identity, address, membership, options } = this.#world
     const self = { id: identity.node, address: address() }
-    return surroundingsOf(self, membership.members(), options.publishAddress)
+    return otherNodesOf(self, membership.members(), options.publishAddress)
   }
 
   /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { limited } from '../../base/limited.js'
 import { pause } from '../../base/pause.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
-import { type RouteTable, stackOf, variablesFor } from '../../discovery/index.js'
+import { type Catalog, stackOf, variablesFor } from '../../discovery/index.js'
 import type { ServiceVariable } from '../../model/catalog.js'
 import { hasOwnAddress } from '../../model/port.js'
 import type { LocalAddress } from '../destination.js'
@@ -18,7 +18,7 @@ interface Held {
 }
 
 export interface AddressesWorld {
-  readonly routes: RouteTable
+  readonly catalog: Catalog
   readonly ports: Pick<TaskPorts, 'free' | 'release'>
   readonly clock: Clock
 }
@@ -43,7 +43,7 @@ export class LocalAddresses {
 
   constructor(world: AddressesWorld) {
     this.#world = world
-    world.routes.observe(({ services, removed, isComplete }) => {
+    world.catalog.observe(({ services, removed, isComplete }) => {
       for (const id of removed) this.#appeared.delete(id)
       // A new session brings all services at once, which is no sign of a deploy.
       const atMs = isComplete ? Number.NEGATIVE_INFINITY : world.clock.now()
@@ -59,10 +59,10 @@ export class LocalAddresses {
   /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
   async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
     if (hasOwnAddress(spec)) return []
-    const { routes } = this.#world
-    await this.#settled(stackOf(serviceName, routes.services()), signal)
+    const { catalog } = this.#world
+    await this.#settled(stackOf(serviceName, catalog.services()), signal)
     const variables: ServiceVariable[] = []
-    for (const wanted of variablesFor(serviceName, spec.networks, routes.services())) {
+    for (const wanted of variablesFor(serviceName, spec.networks, catalog.services())) {
       const localPort = await this.take(id, wanted)
       const shared = this.#held.get(localPort)?.variables
       const variable = shared?.get(wanted.variable) ?? { ...wanted, localPort }

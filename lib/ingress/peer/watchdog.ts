@@ -6,7 +6,7 @@ const tickMs = 1_000
 /** With fewer, a proxy that is only overloaded would lose its connections. With more, clients hang longer. */
 const unansweredTicksMax = 15
 
-/** Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the machine accuses nobody. */
+/** Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the host accuses nobody. */
 export function watchProxy(proxy: Pick<StartedProxy, 'call' | 'ended'>, clock: Pick<Clock, 'after'>, frozen: () => void): void {
   let unansweredTicks = 0
   const answered = (): void => {

@@ -1,6 +1,6 @@
 /** What the parts of a proxy share. */
-import type { Balancer, RouteTable } from '../../discovery/index.js'
-import type { ServiceRoute } from '../../model/catalog.js'
+import type { Balancer, Catalog } from '../../discovery/index.js'
+import type { CatalogService } from '../../model/catalog.js'
 import type { Counters } from './counters.js'
 import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'
@@ -8,7 +8,7 @@ import type { LocalTasks, TaskConnection } from './local-tasks.js'
 import type { OpenConnections } from './open-connections.js'
 
 export interface ProxyContext {
-  readonly routes: RouteTable
+  readonly catalog: Catalog
   readonly balancer: Balancer
   readonly dialer: Dialer
   readonly listeners: Listeners
@@ -23,14 +23,14 @@ export interface ProxyContext {
 /** A request or a connection that passes through this node. A stopping node waits for these, and for no other client. */
 export interface Passage extends TaskConnection {
   /** As it was at the start, because the service may be removed meanwhile. */
-  readonly service: ServiceRoute | undefined
+  readonly service: CatalogService | undefined
   /** Set once the task has answered with an upgrade or an event stream. */
   stream?: { readonly task: string; close(): void } | undefined
 }
 
 /** One way into the cluster, such as the published ports. */
 export interface ProxyPart {
-  /** Called when the routes, the local tasks or the surroundings have changed. */
+  /** Called when the catalog, the local tasks or the other nodes have changed. */
   refresh(): void
   /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
   finish?(): void

@@ -2,8 +2,8 @@
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import type { Balancer, RouteTable } from '../../discovery/index.js'
-import type { TaskRoute } from '../../model/catalog.js'
+import type { Balancer, Catalog } from '../../discovery/index.js'
+import type { CatalogTask } from '../../model/catalog.js'
 import { holdMsMax } from '../../model/http-route.js'
 import type { Destination } from '../destination.js'
 import type { Counters } from './counters.js'
@@ -21,14 +21,14 @@ export interface Connected {
 
 export interface DialerWorld {
   readonly node: string
-  readonly routes: RouteTable
+  readonly catalog: Catalog
   readonly balancer: Balancer
   readonly local: LocalTasks
   readonly tunnels: Pick<Tunnels, 'to'>
   readonly counters: Counters
 }
 
-type Located = Pick<TaskRoute, 'id' | 'node' | 'address'>
+type Located = Pick<CatalogTask, 'id' | 'node' | 'address'>
 
 /** How long a connection waits for a task. A longer wait hides slower restarts, but reports a broken service later. */
 const holdMs = 5_000
@@ -47,7 +47,7 @@ export class Dialer {
 
   constructor(world: DialerWorld) {
     this.#world = world
-    world.routes.observe(({ tasks, removed }) => {
+    world.catalog.observe(({ tasks, removed }) => {
       for (const id of [...removed, ...tasks.filter(({ state }) => state !== 'ready').map((task) => task.id)]) this.#notify(id)
     })
   }
@@ -58,7 +58,7 @@ export class Dialer {
    * @throws {Error} with the last reason, if no task accepts within `holdMs`
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
-    const { routes, counters } = this.#world
+    const { catalog, counters } = this.#world
     if (this.holds.has(to.service)) {
       counters.add('held')
       await this.holds.wait(to.service, holdMsMax)
@@ -69,7 +69,7 @@ export class Dialer {
     for (let nowMs = beganMs; nowMs < beganMs + holdMs && client?.destroyed !== true; nowMs = performance.now()) {
       const task = this.#pick(to, nowMs, tried)
       if (task === undefined) {
-        if (routes.service(to.service) === undefined) break
+        if (catalog.service(to.service) === undefined) break
         tried = undefined
         await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
         continue
@@ -137,10 +137,10 @@ export class Dialer {
   }
 
   #pick(to: Destination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
-    const { node, routes, balancer, local } = this.#world
+    const { node, catalog, balancer, local } = this.#world
     if (to.task === undefined) return balancer.pick(to, nowMs, tried)
     if (tried !== undefined) return undefined
-    return local.all.has(to.task) ? { id: to.task, node, address: '' } : routes.task(to.task)
+    return local.all.has(to.task) ? { id: to.task, node, address: '' } : catalog.task(to.task)
   }
 
   async #openCounted(task: Located, to: Destination): Promise<Duplex> {

@@ -63,9 +63,9 @@ export class Drains {
 
   /** No other task takes over a port in host mode. */
   #hasSubstitute(id: string, { service, ports }: LocalTask): boolean {
-    const { routes, balancer } = this.#context
+    const { catalog, balancer } = this.#context
     if (ports.some(({ published }) => published !== undefined)) return false
-    return routes
+    return catalog
       .ready(service)
       .some(
         (other) => other.id !== id && !other.isFailing && balancer.isOffered(other.id) && !balancer.silentNodes.has(other.node),
@@ -80,7 +80,7 @@ export class Drains {
   }
 
   #drainOf({ service }: Passage): Drain {
-    return this.#stopDrain((this.#context.routes.service(service?.id ?? '') ?? service)?.drainMs)
+    return this.#stopDrain((this.#context.catalog.service(service?.id ?? '') ?? service)?.drainMs)
   }
 
   #stopDrain(drainMs: number | undefined): Drain {

@@ -12,7 +12,7 @@ import { PortLock } from './port-lock.js'
 import { ignore, reset } from './splice.js'
 
 export interface Wanted extends PortClaim {
-  /** Any peer of the cluster on this machine may serve the port for the others. */
+  /** Any peer of the cluster on this host may serve the port for the others. */
   readonly isShared: boolean
   /** Takes a TCP connection, which is paused and may be half open. The function of the latest `want` is used. */
   onConnection?(client: Socket): void
@@ -21,7 +21,7 @@ export interface Wanted extends PortClaim {
 }
 
 export type ListenerStatus =
-  /** `shared`: another peer on this machine serves the port. */
+  /** `shared`: another peer on this host serves the port. */
   | { readonly state: 'listening' | 'shared' | 'closed' }
   | { readonly state: 'failed'; readonly why: string; readonly code: string | undefined }
 

@@ -28,7 +28,7 @@ export interface LocalTask {
   readonly ownHost: string | undefined
   /** Its last health probe failed. */
   readonly isUnhealthy?: boolean
-  /** Its service's drain time. The task keeps it, because a removed service has no route. */
+  /** Its service's drain time. The task keeps it, because a removed service has left the catalog. */
   readonly drainMs?: number | undefined
 }
 

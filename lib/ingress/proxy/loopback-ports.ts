@@ -24,10 +24,10 @@ export class LoopbackPorts implements ProxyPart {
   /** @param left Reports a task that must get no more requests, once the app has used the gateway. */
   constructor(context: ProxyContext, left: (task: string) => void) {
     this.#context = context
-    context.dialer.onLeave((task) => this.#gateway && context.routes.task(task)?.state !== 'starting' && left(task))
+    context.dialer.onLeave((task) => this.#gateway && context.catalog.task(task)?.state !== 'starting' && left(task))
     // Requests on the app's kept connections would pass the hold.
     context.dialer.holds.onBegin((service) => {
-      if (this.#gateway !== undefined) for (const { id } of context.routes.tasksOf(service)) left(id)
+      if (this.#gateway !== undefined) for (const { id } of context.catalog.tasksOf(service)) left(id)
     })
   }
 
@@ -62,7 +62,7 @@ export class LoopbackPorts implements ProxyPart {
   }
 
   #forward(client: Socket, { service: name, portName }: LocalAddress): void {
-    const service = this.#context.routes.named(name)
+    const service = this.#context.catalog.named(name)
     const port =
       service && (typeof portName === 'number' ? portByNumber(service, 'tcp', portName) : portByName(service, portName))
     if (service === undefined || port === undefined) reset(client)
@@ -76,7 +76,7 @@ export class LoopbackPorts implements ProxyPart {
       return reset(client)
     }
     if (client.destroyed) return
-    const passage: Passage = { socket: client, carries: 'http', service: this.#context.routes.service(request.to.service) }
+    const passage: Passage = { socket: client, carries: 'http', service: this.#context.catalog.service(request.to.service) }
     this.#context.passages.add(client, passage)
     try {
       const { task, stream } = await this.#connect({ ...request, to: { ...request.to, carries: 'http' } }, client)
@@ -97,9 +97,9 @@ export class LoopbackPorts implements ProxyPart {
   }
 
   async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<Connected> {
-    const { routes, balancer, dialer, counters } = this.#context
+    const { catalog, balancer, dialer, counters } = this.#context
     if (dialer.holds.has(to.service)) return await dialer.dial(to, client)
-    const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && routes.task(preferred)
+    const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && catalog.task(preferred)
     const stream = task && (await dialer.open(task, to).catch(() => counters.add('retries')))
     return stream ? { task: preferred, stream } : await dialer.dial(to, client)
   }

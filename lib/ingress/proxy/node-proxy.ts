@@ -3,14 +3,14 @@
 import type { Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
-import { Balancer, RouteTable } from '../../discovery/index.js'
+import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
-import type { RouteUpdate } from '../../model/catalog.js'
+import type { CatalogUpdate } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import type { Call } from '../channel.js'
 import type { LocalAddress } from '../destination.js'
 import type { Gateway } from '../gateway-protocol.js'
-import type { Surroundings } from '../other-nodes.js'
+import type { OtherNodes } from '../other-nodes.js'
 import type { Ticket } from '../tickets.js'
 import type { ProxyContext, ProxyPart } from './context.js'
 import { Counters } from './counters.js'
@@ -56,13 +56,13 @@ export class NodeProxy {
   readonly #parts: readonly ProxyPart[]
   readonly #drains: Drains
   readonly #ticker = setInterval(() => this.#tick(), 1_000)
-  #surroundings: Surroundings | undefined
+  #otherNodes: OtherNodes | undefined
   #reported: unknown
 
   constructor({ cluster, node, name }: ProxyIdentity, peer: Call<PeerCalls>) {
     this.#peer = peer
-    const [routes, local, counters] = [new RouteTable(), new LocalTasks(), new Counters()]
-    const balancer = new Balancer(routes, Math.random)
+    const [catalog, local, counters] = [new Catalog(), new LocalTasks(), new Counters()]
+    const balancer = new Balancer(catalog, Math.random)
     this.#tunnels = new Tunnels({
       fetchTicket: (other, address) => peer('fetchTicket', other, address),
       userFor: (other) => this.#tunnelUser(other),
@@ -71,15 +71,15 @@ export class NodeProxy {
     })
     const warn = (message: string): void => void peer('warn', {}, message).catch(ignore)
     this.#context = {
-      routes,
+      catalog,
       balancer,
       local,
       passages: new OpenConnections(),
       counters,
       warn,
-      dialer: new Dialer({ node, routes, balancer, local, counters, tunnels: this.#tunnels }),
+      dialer: new Dialer({ node, catalog, balancer, local, counters, tunnels: this.#tunnels }),
       listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
-      publishAddress: () => this.#surroundings?.publishAddress,
+      publishAddress: () => this.#otherNodes?.publishAddress,
     }
     this.#drains = new Drains(this.#context, (task) => this.#announce(task, 'closeStreams'))
     this.#published = new PublishedPorts(this.#context)
@@ -89,14 +89,14 @@ export class NodeProxy {
     this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]
   }
 
-  setRoutes(update: RouteUpdate): void {
-    this.#context.routes.apply(update)
+  updateCatalog(update: CatalogUpdate): void {
+    this.#context.catalog.apply(update)
     this.#refresh()
   }
 
-  setSurroundings(surroundings: Surroundings): void {
-    this.#surroundings = surroundings
-    this.#context.balancer.silentNodes = surroundings.silentNodes
+  setOtherNodes(otherNodes: OtherNodes): void {
+    this.#otherNodes = otherNodes
+    this.#context.balancer.silentNodes = otherNodes.silentNodes
     this.#refresh()
   }
 
@@ -194,16 +194,16 @@ export class NodeProxy {
 
   #refresh(): void {
     const hasTasks = this.#context.local.all.size > 0
-    this.#tunnels.keep((hasTasks && this.#surroundings?.mustDial) || new Map())
+    this.#tunnels.keep((hasTasks && this.#otherNodes?.mustDial) || new Map())
     for (const part of this.#parts) part.refresh()
   }
 
   #tunnelUser(node: string): TunnelUser {
-    const { routes, local, passages, counters } = this.#context
+    const { catalog, local, passages, counters } = this.#context
     return {
       // A connection from an older node may carry an open request, which must keep its time.
       serve: ({ task, port, isLastResort, carries = 'http' }, stream, accept) => {
-        const service = routes.service(local.all.get(task)?.service ?? '')
+        const service = catalog.service(local.all.get(task)?.service ?? '')
         if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service })
         try {
           if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
@@ -219,8 +219,8 @@ export class NodeProxy {
           stream.destroy(error as Error)
         }
       },
-      // A node speaks only for its own tasks. A task of a removed service has no route, but may still drain.
-      notice: (task, notice) => (routes.task(task)?.node ?? node) === node && this.#heed(task, notice),
+      // A node speaks only for its own tasks. A task of a removed service has left the catalog, but may still drain.
+      notice: (task, notice) => (catalog.task(task)?.node ?? node) === node && this.#heed(task, notice),
       malformed: () => counters.add('malformed_frames'),
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Peers of one cluster on one machine cannot all listen on the same port. One holds a lock and serves the port for all. The lock
+ * Peers of one cluster on one host cannot all listen on the same port. One holds a lock and serves the port for all. The lock
  * is a local socket, so the others can tell its holder from a foreign process, and notice at once when the holder is gone.
  */
 import { createHash } from 'node:crypto'

@@ -1,6 +1,6 @@
 /** Listens on the ingress ports of all services, and on the host-mode ports that local processes do not open themselves. */
 import { portRefOf } from '../../discovery/index.js'
-import type { ServiceRoute } from '../../model/catalog.js'
+import type { CatalogService } from '../../model/catalog.js'
 import { formatClaim, type PortClaim, type TaskPort } from '../../model/port.js'
 import type { Destination } from '../destination.js'
 import type { ProxyContext, ProxyPart } from './context.js'
@@ -29,8 +29,8 @@ export class PublishedPorts implements ProxyPart {
   }
 
   refresh(): void {
-    const { routes, listeners } = this.#context
-    const all = [...this.#ofLocalTasks(), ...routes.services().flatMap((service) => this.#ofService(service))]
+    const { catalog, listeners } = this.#context
+    const all = [...this.#ofLocalTasks(), ...catalog.services().flatMap((service) => this.#ofService(service))]
     this.#published = new Map(all.map((each) => [formatClaim(each.claim), each]))
     const wanted = all.map((each) => this.#wanted(each))
     listeners.want(owner, wanted)
@@ -38,8 +38,8 @@ export class PublishedPorts implements ProxyPart {
 
   /** The first ingress port of the service that this node cannot open. */
   async findObstacle(id: string): Promise<Obstacle | undefined> {
-    const { routes, listeners } = this.#context
-    const service = routes.service(id)
+    const { catalog, listeners } = this.#context
+    const service = catalog.service(id)
     for (const { claim } of service === undefined ? [] : this.#ofService(service)) {
       const status = await listeners.status(owner, claim)
       // A port may be published on an address that only another node has.
@@ -48,7 +48,7 @@ export class PublishedPorts implements ProxyPart {
     return undefined
   }
 
-  #ofService({ id: service, ports }: ServiceRoute): readonly Published[] {
+  #ofService({ id: service, ports }: CatalogService): readonly Published[] {
     return ports
       .filter(({ mode, published }) => mode === 'ingress' && published !== undefined)
       .map((port) => ({ claim: this.#claimOf(port), to: { service, port: portRefOf(port, ports), balance: port.balance } }))

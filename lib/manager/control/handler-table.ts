@@ -17,7 +17,7 @@ import { networkHandlers } from './networks.js'
 import { nodeHandlers } from './nodes.js'
 import { payloadHandlers } from './payloads.js'
 import { rolloutHandlers } from './rollouts.js'
-import { httpHandlers } from './routes.js'
+import { routeHandlers } from './routes.js'
 import { serviceHandlers } from './services.js'
 import { accessTask } from './task-access.js'
 import { taskHandlers } from './tasks.js'
@@ -55,7 +55,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...servicesOver(submit),
     ...ensureHandler(world, submit, servicesOver),
     ...topicHandlers(world),
-    ...httpHandlers(world),
+    ...routeHandlers(world),
     ...eventHandlers(view),
     ...leaseHandlers(world, { submit }),
     ...rolloutHandlers(world, { submit, once }),

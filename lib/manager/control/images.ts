@@ -11,7 +11,7 @@ import { invalid } from '../../model/validate.js'
 import type { View } from '../../store/view.js'
 import { checkLogin } from '../engines/check-login.js'
 import type { Engines } from '../engines/engines.js'
-import { credentialsFor, resolveImage } from '../engines/pin-image.js'
+import { credentialsFor, findImagePin } from '../engines/pin-image.js'
 import { imageVolumeWarning } from '../volumes/foresee.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -22,7 +22,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
   const { engines, store } = world
   return {
     'images.pin': async ({ spec, explain }, { deadlineMs }) => {
-      const { spec: pinned, warning } = await resolveImage(world, newServiceSpec(spec), deadlineMs)
+      const { spec: pinned, warning } = await findImagePin(world, newServiceSpec(spec), deadlineMs)
       const warnings = explain ? [warning ?? [], (await imageVolumeWarning(world.engines, pinned)) ?? []].flat() : []
       return { ...pinned, ...(warnings.length > 0 && { warnings }) }
     },

@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { Params } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
-import { resolveService, resolveTask } from '../../store/index.js'
+import { findService, findTask } from '../../store/index.js'
 import { mergeLogs } from './merge-logs.js'
 import { presentMode } from './present-mode.js'
 import type { ControlWorld } from './world.js'
@@ -27,12 +27,12 @@ export async function* logs(
 function logTasks(world: ControlWorld, request: Params<'logs'>): () => readonly TaskRecord[] {
   const { store } = world
   if (request.service !== undefined) {
-    const { id } = resolveService(store.view(), request.service)
+    const { id } = findService(store.view(), request.service)
     return () => [...store.view().tasksOfService(id)]
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, handle } = resolveTask(store.view(), request.task)
+  const { service, slot, handle } = findTask(store.view(), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
   return () =>

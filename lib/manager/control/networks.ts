@@ -3,7 +3,7 @@
 import type { Network, networkVerbs } from '../../contract/networks.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
-import { resolveNetwork } from '../../store/index.js'
+import { findNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
@@ -18,7 +18,7 @@ export interface NetworkHandlersWorld extends Writer {
 type NetworkVerb = keyof typeof networkVerbs
 
 export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): Handlers<NetworkVerb> {
-  const shown = (ref: string): Network => presentNetwork(view(), resolveNetwork(view(), ref))
+  const shown = (ref: string): Network => presentNetwork(view(), findNetwork(view(), ref))
   return {
     'networks.create': async ({ name, labels, engine }, context) => {
       const id = idFrom(context.requestId)
@@ -36,6 +36,6 @@ export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): H
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }
     },
     'networks.remove': async ({ ref }, context) =>
-      await once(context, () => submit([{ op: 'network.remove', id: resolveNetwork(view(), ref).id }], context)),
+      await once(context, () => submit([{ op: 'network.remove', id: findNetwork(view(), ref).id }], context)),
   }
 }

@@ -5,7 +5,7 @@ import type { HostReport, Node, nodeVerbs } from '../../contract/nodes.js'
 import { levelOf } from '../../model/level.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
-import { resolveNode } from '../../store/index.js'
+import { findNode } from '../../store/index.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
@@ -30,10 +30,10 @@ type NodeVerb = keyof typeof nodeVerbs
 export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
   const { clock, store, facts, submit, once } = world
   const view = () => store.view()
-  const shown = (ref: string): Node => presentNode(view(), resolveNode(view(), ref), facts)
+  const shown = (ref: string): Node => presentNode(view(), findNode(view(), ref), facts)
   const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
-      const record = resolveNode(view(), ref)
+      const record = findNode(view(), ref)
       // Check first what `force` cannot override.
       world.checkRemovable(record)
       if (record.state !== 'down' && !force) {
@@ -54,7 +54,7 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
     },
     'nodes.get': async ({ ref }) => shown(ref),
     'nodes.availability': async ({ ref, availability, holdMs }, context) => {
-      const node = resolveNode(view(), ref)
+      const node = findNode(view(), ref)
       const { id } = node
       const isDrain = availability === 'drain'
       // A node that drains itself is about to stop. Refusing would only make it stop without moving its tasks.
@@ -66,12 +66,12 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
       return shown(id)
     },
     'nodes.label': async ({ ref, labels }, context) => {
-      const { id } = resolveNode(view(), ref)
+      const { id } = findNode(view(), ref)
       await submit([{ op: 'node.update', id, labels }], context)
       return shown(id)
     },
     'nodes.role': async ({ ref, role }, context) => {
-      const record = resolveNode(view(), ref)
+      const record = findNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return shown(record.id)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))

@@ -10,7 +10,7 @@ import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
 import type { Secret as SecretRecord } from '../../model/secret.js'
-import { resolveConfig, resolveSecret } from '../../store/index.js'
+import { findConfig, findSecret } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
@@ -28,8 +28,8 @@ export interface PayloadHandlersWorld extends Writer {
 type PayloadVerb = keyof typeof payloadVerbs
 
 export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandlersWorld): Handlers<PayloadVerb> {
-  const secretOf = (ref: string): SecretRecord => resolveSecret(view(), ref)
-  const configOf = (ref: string): ConfigRecord => resolveConfig(view(), ref)
+  const secretOf = (ref: string): SecretRecord => findSecret(view(), ref)
+  const configOf = (ref: string): ConfigRecord => findConfig(view(), ref)
   const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })
   return {
     'secrets.create': async (params, context) => {

@@ -8,7 +8,7 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { newTry, rehearse, requestedRollback } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
-import { resolveService } from '../../store/index.js'
+import { findService } from '../../store/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
@@ -21,19 +21,19 @@ type RolloutVerb = keyof typeof rolloutVerbs
 export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
   const { store, clock } = world
   const view = () => store.view()
-  const shown = (ref: string) => presentService(view(), resolveService(view(), ref))
+  const shown = (ref: string) => presentService(view(), findService(view(), ref))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
-      await once(context, () => submit([requestedRollback(view(), resolveService(view(), ref), to)], context))
+      await once(context, () => submit([requestedRollback(view(), findService(view(), ref), to)], context))
       return shown(ref)
     },
     'rollouts.steer': async ({ ref, action }, context) => {
-      const { id } = resolveService(view(), ref)
+      const { id } = findService(view(), ref)
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
       return shown(id)
     },
-    'rollouts.versions': async ({ ref }) => ({ items: presentVersions(view(), resolveService(view(), ref)) }),
+    'rollouts.versions': async ({ ref }) => ({ items: presentVersions(view(), findService(view(), ref)) }),
     'rollouts.plan': async ({ specs: given, missing }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {

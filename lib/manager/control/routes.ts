@@ -5,18 +5,18 @@ import type { routeVerbs } from '../../contract/routes.js'
 import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
 import { targetOf } from '../../model/url-target.js'
-import { resolveService } from '../../store/index.js'
+import { findService } from '../../store/index.js'
 import { certificateWorld } from '../http/certificates.js'
 import type { Handlers } from './handlers.js'
 import { taskHandlers } from './tasks.js'
 import type { ControlWorld } from './world.js'
 
-export function httpHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
+export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
   const { store, proxies, acmeFailure } = world
   const tasks = taskHandlers(() => store.view(), world)
   return {
     'routes.hold': async ({ ref, forMs }) => {
-      const { id, spec, specVersion } = resolveService(store.view(), ref)
+      const { id, spec, specVersion } = findService(store.view(), ref)
       if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
         const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'hold' })

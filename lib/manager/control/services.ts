@@ -14,7 +14,7 @@ import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
-import { resolveService, transact } from '../../store/index.js'
+import { findService, transact } from '../../store/index.js'
 import { decide } from '../../store/nouns/service/decide.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
@@ -37,7 +37,7 @@ type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 export function serviceHandlers({ store, prepare, submit, once, endpoints }: ServiceHandlersWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
-  const shown = (ref: string): Service => presentService(view(), resolveService(view(), ref))
+  const shown = (ref: string): Service => presentService(view(), findService(view(), ref))
   return {
     'services.create': async ({ spec: given }, context) => {
       const id = idFrom(context.requestId)
@@ -54,7 +54,7 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
     },
     'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, context) => {
       await pauseIfLarge(given)
-      const record = resolveService(view(), ref)
+      const record = findService(view(), ref)
       checkName(record, given)
       const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), context)
       await pauseIfLarge(spec)
@@ -67,18 +67,18 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       return shown(record.id)
     },
     'services.restart': async ({ ref }, context) => {
-      const { id } = resolveService(view(), ref)
+      const { id } = findService(view(), ref)
       await submit([{ op: 'service.restart', id, tasks: 'all' }], context)
       return shown(id)
     },
     'services.scale': async ({ ref, replicas }, context) => {
-      const { id } = resolveService(view(), ref)
+      const { id } = findService(view(), ref)
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
       return shown(id)
     },
     'services.remove': async ({ ref }, context) =>
       await once(context, () => {
-        const service = resolveService(view(), ref)
+        const service = findService(view(), ref)
         // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
         const job = preDeployJobOf(view(), service)
         return submit(
@@ -90,7 +90,7 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       // Any peer may announce any name, so a service of that name comes first.
       const announced =
         (view().serviceByName(ref) ?? view().service(ref)) === undefined ? endpoints(ref).filter((each) => each.announced) : []
-      return list(announced.length > 0 ? announced : endpoints(resolveService(view(), ref).id).filter((each) => !each.announced))
+      return list(announced.length > 0 ? announced : endpoints(findService(view(), ref).id).filter((each) => !each.announced))
     },
   }
 }
@@ -102,12 +102,10 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
   refuseRollout(view, taker, spec)
   const wanted = claimsOf(spec)
-  return [...new Set(holders.map((ref) => resolveService(view, ref)))].flatMap(
-    ({ id, spec: held, specVersion, version }): Op[] => {
-      const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
-      return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
-    },
-  )
+  return [...new Set(holders.map((ref) => findService(view, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
+    const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
+    return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
+  })
 }
 
 /** A rollback would restore the taker's earlier spec, and leave the routes and ports to nobody. */
@@ -153,7 +151,7 @@ async function changeSpec(
   await transact(
     store,
     ({ view, add }) => {
-      const { spec, version } = resolveService(view, id)
+      const { spec, version } = findService(view, id)
       add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
       for (const op of newTry(view, id)) add(op)
     },

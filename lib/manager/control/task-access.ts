@@ -4,7 +4,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { TaskAnswer, TaskRequest } from '../../contract/peers/task-access.js'
 import { softwareOf } from '../../model/level.js'
 import { type Task, taskId } from '../../model/task.js'
-import { resolveTask } from '../../store/index.js'
+import { findTask } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from './world.js'
 
@@ -28,7 +28,7 @@ export async function* accessTask(
 /** A service's name stands for its first running task. */
 function runningTask(view: View, ref: string): Task {
   const service = view.serviceByName(ref)
-  if (service === undefined) return resolveTask(view, ref)
+  if (service === undefined) return findTask(view, ref)
   for (const task of view.tasksOfService(service.id))
     if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {

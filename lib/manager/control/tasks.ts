@@ -4,7 +4,7 @@ import { isSkeinError } from '../../base/errors.js'
 import type { Params, StreamVerb } from '../../contract/control.js'
 import type { Task, taskVerbs, Why } from '../../contract/tasks.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
-import { resolveNode, resolveService, resolveTask } from '../../store/index.js'
+import { findNode, findService, findTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { homesNote } from '../volumes/homes-note.js'
@@ -39,8 +39,8 @@ export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handle
         ...(next !== undefined && { next }),
       }
     },
-    'tasks.get': async ({ ref }) => shown(resolveTask(view(), ref)),
-    'tasks.why': async ({ ref }) => why(view(), resolveTask(view(), ref), world),
+    'tasks.get': async ({ ref }) => shown(findTask(view(), ref)),
+    'tasks.why': async ({ ref }) => why(view(), findTask(view(), ref), world),
   }
 }
 
@@ -49,11 +49,11 @@ type Filter = Omit<Params<'tasks.list'>, 'after'>
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
 function tasksFor(view: View, { service, node }: Filter): TaskRecord[] {
   if (service !== undefined) {
-    const { id } = resolveService(view, service)
-    const at = node === undefined ? undefined : resolveNode(view, node).id
+    const { id } = findService(view, service)
+    const at = node === undefined ? undefined : findNode(view, node).id
     return [...view.tasksOfService(id)].filter((task) => at === undefined || task.node === at)
   }
-  if (node !== undefined) return [...view.tasksOfNode(resolveNode(view, node).id)]
+  if (node !== undefined) return [...view.tasksOfNode(findNode(view, node).id)]
   return [...view.tasks()]
 }
 
@@ -97,10 +97,10 @@ function groupsFor(view: View, filter: Filter): readonly Group[] {
   const { service, node } = filter
   if (service !== undefined) {
     const id = serviceFor(view, service)
-    const at = node === undefined ? undefined : resolveNode(view, node).id
+    const at = node === undefined ? undefined : findNode(view, node).id
     return [{ service: id, name: '', tasksFrom: (slot) => onNode(view.tasksOfService(id, slot), at) }]
   }
-  return (node === undefined ? groupsOfAll(view) : groupsOfNode(view, resolveNode(view, node).id)).sort(byName)
+  return (node === undefined ? groupsOfAll(view) : groupsOfNode(view, findNode(view, node).id)).sort(byName)
 }
 
 /** Reads tasks lazily, so the cost of a page does not grow with the total number of tasks. */
@@ -138,7 +138,7 @@ function firstTask(view: View, service: string): TaskRecord | undefined {
 /** Resolves a service's id. Also finds a removed service by id or name while any of its tasks remain. */
 function serviceFor(view: View, ref: string): string {
   try {
-    return resolveService(view, ref).id
+    return findService(view, ref).id
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     const isIt = ({ service, name }: Group): boolean => service === ref || name === ref

@@ -8,7 +8,7 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { isTerminal } from '../../model/task.js'
 import { dataOf, dataWords, isPath, sourceOf, volumesOf } from '../../model/volume.js'
-import { resolveNode } from '../../store/index.js'
+import { findNode } from '../../store/index.js'
 import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { admitTask } from '../volumes/admit.js'
@@ -102,7 +102,7 @@ async function bindingFor(
   ref: string,
   { empty }: { readonly empty: boolean },
 ): Promise<BindOp> {
-  const { id: node, name: nodeName } = resolveNode(store.view(), ref)
+  const { id: node, name: nodeName } = findNode(store.view(), ref)
   const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
   if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
   const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)

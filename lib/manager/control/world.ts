@@ -38,7 +38,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly node: string
   /** Valid on the leader. Every write asks, so this is much cheaper than `status`. */
   quorum(): Pick<Status['quorum'], 'voters' | 'reachable'>
-  /** True while this manager leads and its duties run. */
+  /** True while this manager leads and its keepers run. */
   leading(): boolean
   /** Aborts when this manager's current leadership ends. */
   term(): AbortSignal

@@ -5,7 +5,7 @@ import type { CallHead } from '../../contract/call.js'
 import type { HostReport } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
 import { engineDriverOf } from '../../model/driver-status.js'
-import { resolveNode } from '../../store/queries.js'
+import { findNode } from '../../store/queries.js'
 import type { ControlWorld } from '../control/world.js'
 
 /** The rest of a call's deadline is left for the answer. */
@@ -17,7 +17,7 @@ export async function checkHosts(
   head: CallHead,
 ): Promise<readonly HostReport[]> {
   const view = store.view()
-  const nodes = (ref === undefined ? [...view.nodes()] : [resolveNode(view, ref)]).filter(
+  const nodes = (ref === undefined ? [...view.nodes()] : [findNode(view, ref)]).filter(
     (node) => node.state === 'ready' && engineDriverOf(node) !== undefined,
   )
   nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))

@@ -31,14 +31,14 @@ const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 const shareOfDeadline = 0.8
 
 export async function pinImage(world: ImageWorld, given: ServiceSpec, deadlineMs: number): Promise<ServiceSpec> {
-  return (await resolveImage(world, given, deadlineMs)).spec
+  return (await findImagePin(world, given, deadlineMs)).spec
 }
 
 /**
  * Returns the spec unpinned if the tag cannot be resolved and no pinned version runs. Its tasks then report the reason.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION
  */
-export async function resolveImage(
+export async function findImagePin(
   world: ImageWorld,
   spec: ServiceSpec,
   deadlineMs: number,

@@ -9,7 +9,7 @@ import { type AcmeOptions, acmeSecretName } from '../../model/http-route.js'
 import type { Op } from '../../store/command.js'
 import { allRoutes } from '../../store/nouns/service/http-routes.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../keepers/leadership.js'
+import type { Keeper } from '../keepers/leadership.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { renewalMs } from './certificates.js'
@@ -47,7 +47,7 @@ const patientRounds = 5
 const directoryLabel = 'skein.acme-directory'
 
 /** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
-export class AcmeKeeper implements Duty {
+export class AcmeKeeper implements Keeper {
   readonly name = 'acme'
   readonly #world: AcmeWorld
   readonly #stopping = new AbortController()

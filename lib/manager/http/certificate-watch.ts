@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../keepers/leadership.js'
+import type { Keeper } from '../keepers/leadership.js'
 import type { Judged } from './route-certificates.js'
 
 export interface WatchWorld {
@@ -22,7 +22,7 @@ const retryMs = 5_000
 const eventsMax = 100
 
 /** Records an event when a route's certificate gets a problem, or a worse one. A new leader records lasting problems again. */
-export class CertificateWatch implements Duty {
+export class CertificateWatch implements Keeper {
   readonly name = 'certificates'
   readonly #world: WatchWorld
   readonly #stopping = new AbortController()

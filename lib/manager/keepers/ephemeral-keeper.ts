@@ -5,7 +5,7 @@ import { isEphemeralWorker, type Node } from '../../model/node.js'
 import { isRestoredNode } from '../../model/restored-node.js'
 import { missedForMs } from '../../orchestrator/index.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 export interface EphemeralKeeperWorld {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
@@ -20,7 +20,7 @@ export const shownMs = 24 * 3_600_000
 const lookMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
-export class EphemeralKeeper implements Duty {
+export class EphemeralKeeper implements Keeper {
   readonly name = 'ephemeral nodes'
   readonly #world: EphemeralKeeperWorld
   #cancel: (() => void) | undefined

@@ -10,7 +10,7 @@ import type { Change } from '../../store/changes.js'
 import type { Store } from '../../store/store.js'
 import { serviceNameOf } from '../control/present.js'
 import type { ControlWorld } from '../control/world.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange'>
@@ -35,7 +35,7 @@ const linesMax = 10
 const linesWithinMs = 2_000
 
 /** Records the events that apply cannot derive: this leader's election, and failed tasks with their last output. */
-export class EventRecorder implements Duty {
+export class EventRecorder implements Keeper {
   readonly name = 'events'
   readonly #world: EventRecorderWorld
   readonly #stopping = new AbortController()
@@ -91,7 +91,7 @@ export class EventRecorder implements Duty {
     }
   }
 
-  /** Resolves with false if the duty stops first. */
+  /** Resolves with false if the keeper stops first. */
   async #until(holds: () => boolean): Promise<boolean> {
     while (!this.#stopping.signal.aborted && !holds()) {
       this.#woken = deferred()

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import type { Engines } from '../engines/engines.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 /** The pause before a round, which gathers changes. It doubles up to `idleMs` while a node has images left that it cannot remove. */
 const firstPauseMs = 1_000
@@ -24,7 +24,7 @@ function neededImages(view: View): readonly string[] {
 }
 
 /** Sends the list of needed images to every engine. Each node then removes the other images that the cluster brought. */
-export class ImageKeeper implements Duty {
+export class ImageKeeper implements Keeper {
   readonly name = 'images'
   readonly #store: Pick<Store, 'view' | 'onChange'>
   readonly #clock: Clock

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 interface KeyExpiryWorld {
   readonly store: Pick<Store, 'view' | 'submit' | 'time' | 'onChange'>
@@ -20,7 +20,7 @@ const sleepMsMax = 60_000
 const retryMs = 500
 
 /** Deletes keys whose time to live has run out. */
-export class KeyExpiry implements Duty {
+export class KeyExpiry implements Keeper {
   readonly name = 'key expiry'
   readonly #world: KeyExpiryWorld
   readonly #stopping = new AbortController()

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Store } from '../../store/store.js'
 import type { JoinServer } from '../joining/join-server.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 export interface KeyringKeeperWorld {
   readonly store: Pick<Store, 'view' | 'onChange'>
@@ -14,11 +14,11 @@ export interface KeyringKeeperWorld {
 
 /** The delay before retrying a rotation that failed to commit. */
 const againMs = 5_000
-/** The longest time between checks. Timers pause while a machine is suspended, but the wall clock advances. */
+/** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
 const lookMs = 60_000
 
 /** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
-export class KeyringKeeper implements Duty {
+export class KeyringKeeper implements Keeper {
   readonly name = 'keyring'
   readonly #world: KeyringKeeperWorld
   #unwatch: (() => void) | undefined

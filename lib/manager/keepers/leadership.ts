@@ -1,29 +1,29 @@
 import { messageOf } from '../../base/errors.js'
 
-/** Work that runs only on the leader. A duty starts when leadership is gained and stops when it is lost. */
-export interface Duty {
+/** Work that runs only on the leader. A keeper starts when leadership is gained and stops when it is lost. */
+export interface Keeper {
   readonly name: string
   start(): void
   stop(): Promise<void>
 }
 
 /**
- * Starts the duties in order on gaining leadership, and stops them in reverse on losing it. One term's duties all stop before
- * the next term's duties start, however quickly leadership changes.
+ * Starts the keepers in order on gaining leadership, and stops them in reverse on losing it. One term's keepers all stop before
+ * the next term's keepers start, however quickly leadership changes.
  */
 export class Leadership {
-  readonly #make: (term: number) => readonly Duty[]
+  readonly #make: (term: number) => readonly Keeper[]
   readonly #onError: (error: unknown) => void
   readonly #begun: (term: number) => void
-  #duties: readonly Duty[] = []
+  #keepers: readonly Keeper[] = []
   #wanted: number | undefined
   #current: number | undefined
   #isStopped = false
   #work: Promise<void> = Promise.resolve()
 
-  /** @param begun called once a term's duties have started */
+  /** @param begun called once a term's keepers have started */
   constructor(
-    make: (term: number) => readonly Duty[],
+    make: (term: number) => readonly Keeper[],
     onError: (error: unknown) => void,
     begun: (term: number) => void = () => undefined,
   ) {
@@ -32,7 +32,7 @@ export class Leadership {
     this.#begun = begun
   }
 
-  /** Term whose duties run now. */
+  /** Term whose keepers run now. */
   get term(): number | undefined {
     return this.#current === this.#wanted ? this.#current : undefined
   }
@@ -45,7 +45,7 @@ export class Leadership {
     this.#want(undefined)
   }
 
-  /** Resolves when no duty runs. */
+  /** Resolves when no keeper runs. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#want(undefined)
@@ -60,21 +60,21 @@ export class Leadership {
 
   async #settle(): Promise<void> {
     if (this.#current === this.#wanted) return
-    for (const duty of [...this.#duties].reverse()) {
+    for (const keeper of [...this.#keepers].reverse()) {
       try {
-        await duty.stop()
+        await keeper.stop()
       } catch (error) {
-        this.#onError(new Error(`duty ${duty.name} did not stop cleanly: ${messageOf(error)}`, { cause: error }))
+        this.#onError(new Error(`keeper ${keeper.name} did not stop cleanly: ${messageOf(error)}`, { cause: error }))
       }
     }
-    this.#duties = []
+    this.#keepers = []
     this.#current = undefined
     const term = this.#wanted
     if (term === undefined) return
-    const duties = this.#make(term)
-    this.#duties = duties
+    const keepers = this.#make(term)
+    this.#keepers = keepers
     this.#current = term
-    for (const duty of duties) duty.start()
+    for (const keeper of keepers) keeper.start()
     if (this.#wanted === term) this.#begun(term)
   }
 }

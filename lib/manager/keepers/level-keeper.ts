@@ -3,7 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { findLevel, levelOf } from '../../model/level.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 import { levelOp } from './level-op.js'
 
 export interface LevelKeeperWorld {
@@ -17,7 +17,7 @@ export interface LevelKeeperWorld {
 const againMs = 1_000
 
 /** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
-export class LevelKeeper implements Duty {
+export class LevelKeeper implements Keeper {
   readonly name = 'level'
   readonly #world: LevelKeeperWorld
   #unwatch: (() => void) | undefined

@@ -2,10 +2,10 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Store } from '../../store/store.js'
 import type { JoinServer } from '../joining/join-server.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 /** Retires the old root certificate once no live node needs it. Checks after every change to a node or the cluster record. */
-export class RootKeeper implements Duty {
+export class RootKeeper implements Keeper {
   readonly name = 'root rotation'
   readonly #store: Store
   readonly #join: JoinServer

@@ -9,7 +9,7 @@ import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/q
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { type Engines, lookUpMs } from '../engines/engines.js'
-import type { Duty } from './leadership.js'
+import type { Keeper } from './leadership.js'
 
 /** The pause before a round. Until the round, a new volume cannot be told from its replacement; a shorter pause gathers less. */
 const firstPauseMs = 100
@@ -29,7 +29,7 @@ export function hasLostItsSlot(view: View, { service: id, slot }: SlotVolume): b
 }
 
 /** Records the marks of bound data, and removes the image volumes of slots that are gone. */
-export class VolumeKeeper implements Duty {
+export class VolumeKeeper implements Keeper {
   readonly name = 'volumes'
   readonly #store: Pick<Store, 'view' | 'onChange' | 'submit'>
   readonly #clock: Clock

@@ -14,7 +14,7 @@ import { settledUntil, timeToRepeat } from '../../model/schedule-history.js'
 import { leaseEnded } from '../../store/nouns/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../store/nouns/lease/tables.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../keepers/leadership.js'
+import type { Keeper } from '../keepers/leadership.js'
 import { planYields } from './spread.js'
 
 export interface LeaseKeeperWorld {
@@ -49,7 +49,7 @@ interface Feed {
   wake?: () => void
 }
 
-export class LeaseKeeper implements Duty {
+export class LeaseKeeper implements Keeper {
   readonly name = 'leases'
   readonly #world: LeaseKeeperWorld
   readonly #tracked = new Map<string, Tracked>()

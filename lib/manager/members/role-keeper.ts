@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { RaftRunner, WaitOptions } from '../../raft/runner/index.js'
 import type { Store } from '../../store/store.js'
-import type { Duty } from '../keepers/leadership.js'
+import type { Keeper } from '../keepers/leadership.js'
 import { planRoles, type RolesView } from './roles.js'
 import type { ManagerRecord, VoterKeeper } from './voter-keeper.js'
 import type { VotesStep } from './votes.js'
@@ -23,7 +23,7 @@ const lookAgainMs = 50
 const retryMs = 500
 
 /** Reconciles the Raft configuration with the managers' records, one safe step at a time, and completes demotions. */
-export class RoleKeeper implements Duty {
+export class RoleKeeper implements Keeper {
   readonly name = 'roles'
   readonly #world: RoleKeeperWorld
   #unsubscribe: (() => void) | undefined

@@ -13,7 +13,7 @@ export interface Attendee extends WantedMember {
   readonly isCaughtUp: boolean
   /** It announced an orderly stop, and has not started again. */
   readonly isStopping: boolean
-  /** Its machine refuses connections to its port. */
+  /** Its host refuses connections to its port. */
   readonly hasDied: boolean
   /** `long`: for the time after which a voter counts as lost. `day`: for so long that an ephemeral node is forgotten. */
   readonly silence: 'short' | 'long' | 'day'

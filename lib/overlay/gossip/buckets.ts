@@ -59,7 +59,7 @@ function sums(owners: Iterable<Hashed>, count: number, placeOf: (owner: string) 
     words[at + 1] = (words[at + 1] ?? 0) ^ hash.low
   }
   const bytes = new Uint8Array(words.byteLength)
-  const view = new DataView(bytes.buffer) // one byte order for every machine
+  const view = new DataView(bytes.buffer) // one byte order for every host
   for (const [index, word] of words.entries()) view.setUint32(index * 4, word)
   return bytes
 }

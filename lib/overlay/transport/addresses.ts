@@ -1,12 +1,12 @@
 import { SkeinError } from '../../base/errors.js'
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 
-/** An address of this machine, as `os.networkInterfaces()` lists them. */
+/** An address of this host, as `os.networkInterfaces()` lists them. */
 export interface InterfaceAddress {
   readonly address: string
   readonly family: string
   readonly internal: boolean
-  /** On a bridge of a container engine. Other machines cannot dial such an address, and often have the same one. */
+  /** On a bridge of a container engine. Other hosts cannot dial such an address, and often have the same one. */
   readonly isEngineBridge?: boolean
 }
 

@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import { addressToAdvertise, type InterfaceAddress, parseAddress } from '../../overlay/transport/index.js'
 
-/** The address of a peer that listens on a wildcard, as far as the machine's interfaces determine it. */
+/** The address of a peer that listens on a wildcard, as far as the host's interfaces determine it. */
 export type Finding =
   | { readonly state: 'found'; readonly address: string }
   /** No interface has an address that others could dial. */
@@ -10,14 +10,14 @@ export type Finding =
   /** The advertised address is gone. The routing table decides which remaining address reaches the hosts in `to`. */
   | { readonly state: 'asks-routes'; readonly to: readonly string[] }
 
-export type Verdict = { readonly type: 'moved'; readonly address: string } | { readonly type: 'lost' }
+export type AddressChange = { readonly type: 'moved'; readonly address: string } | { readonly type: 'lost' }
 
 /** Link-local addresses, which an interface gives itself when DHCP does not answer. */
 const unanswered = /^(169\.254\.|fe80:)/i
 const loopback = /^(127\.|::1$)/
 
 /**
- * Keeps the advertised address while the machine has it. Routing picks a replacement, because an arbitrary interface may be a
+ * Keeps the advertised address while the host has it. Routing picks a replacement, because an arbitrary interface may be a
  * container bridge. The original address wins when it returns, because its replacement may be firewalled.
  * @param home the address advertised at startup
  * @param told the address advertised last
@@ -47,8 +47,8 @@ export function hostsOf(others: readonly string[]): readonly string[] {
 }
 
 /**
- * Where a founder without `listen` listens: at the address of this machine that the join string names. Undefined unless the
- * string also names another machine. Founders on one machine can meet on loopback, and one of them may need the named port.
+ * Where a founder without `listen` listens: at the address of this host that the join string names. Undefined unless the
+ * string also names another host. Founders on one host can meet on loopback, and one of them may need the named port.
  * @param named the join string's addresses, resolved
  */
 export function namedAddress(named: readonly string[], interfaces: readonly InterfaceAddress[]): string | undefined {
@@ -62,7 +62,7 @@ export function heardAt(bound: string, interfaces: readonly InterfaceAddress[]):
   return parseAddress(bound).host === '0.0.0.0' ? interfaces.filter(({ family }) => family === 'IPv4') : interfaces
 }
 
-/** Picks the first route source that is an external address of this machine, unless it is link-local. */
+/** Picks the first route source that is an external address of this host, unless it is link-local. */
 export function findingByRoute(
   sources: readonly (string | undefined)[],
   bound: string,
@@ -93,8 +93,8 @@ export class AddressCore {
     return this.#told
   }
 
-  /** @param address undefined if the machine has no usable address */
-  look(nowMs: number, address: string | undefined): Verdict | undefined {
+  /** @param address undefined if the host has no usable address */
+  look(nowMs: number, address: string | undefined): AddressChange | undefined {
     const next = address ?? ''
     const isSeenAgain = this.#seen === next
     this.#seen = next

@@ -1,4 +1,4 @@
-/** Advertises the new address when the machine's address changes while the peer runs (DHCP, another network). */
+/** Advertises the new address when the host's address changes while the peer runs (DHCP, another network). */
 
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'

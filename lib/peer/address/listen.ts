@@ -39,8 +39,8 @@ export async function openPool(listen: string, role: NodeRole, host: LinkHost, g
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: listen })
 }
 
-/** What a peer knows of its machine's place in the network. */
-export interface Surroundings {
+/** What a peer knows of its host's place in the network. */
+export interface NetworkPlace {
   readonly interfaces: readonly InterfaceAddress[]
   /** The local source address for packets to `host`; undefined if there is no route. */
   sourceTo(host: string): Promise<string | undefined>
@@ -59,7 +59,7 @@ const anywhere = ['192.0.2.1', '2001:db8::1']
 export async function advertisedAddress(
   { address: bound }: Pick<LinkPool, 'address'>,
   advertise: string | undefined,
-  { interfaces: all, sourceTo, others }: Surroundings,
+  { interfaces: all, sourceTo, others }: NetworkPlace,
 ): Promise<string> {
   if (bound === '') return ''
   const interfaces = heardAt(bound, all)

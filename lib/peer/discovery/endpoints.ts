@@ -6,7 +6,7 @@ import { deferred } from '../../base/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
 import { sharedOptions } from '../../contract/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../contract/networks.js'
-import { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow, type RouteTable } from '../../discovery/index.js'
+import { byServiceAndSlot, type Catalog, differences, endpointKey, endpointsOf, type HeldRow } from '../../discovery/index.js'
 import { refuseUnknown } from '../../model/options.js'
 import { Announcements } from './announcements.js'
 import type { NetworkGossip, RowRef } from './network-gossip.js'
@@ -19,7 +19,7 @@ type Clients = Omit<Endpoints, 'list' | 'watch'>
 
 export class PeerEndpoints implements Endpoints {
   /** The source of `Endpoint.published`. */
-  routes: RouteTable | undefined
+  catalog: Catalog | undefined
   clients: Clients | undefined
   readonly announcements = new Announcements()
   readonly #networks: Networks
@@ -61,7 +61,7 @@ export class PeerEndpoints implements Endpoints {
   }
 
   #endpointsOf(rows: Iterable<HeldRow>, filter: EndpointFilter): readonly Endpoint[] {
-    return endpointsOf(rows, filter, { routes: this.routes, isUsable: (row) => this.#networks.isUsable(row) })
+    return endpointsOf(rows, filter, { catalog: this.catalog, isUsable: (row) => this.#networks.isUsable(row) })
   }
 
   async *watch({

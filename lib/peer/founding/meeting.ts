@@ -38,7 +38,7 @@ import {
   readMemory,
 } from './founding-messages.js'
 import { FoundingObstacles, otherNumberWords } from './obstacles.js'
-import { type Answer, type Attendee, type Effects, FoundingCore, type Outcome, type Question } from './paxos.js'
+import { type Answer, type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
 
 /** A join token that includes the seed of the founding root. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
@@ -82,7 +82,7 @@ export class Meeting {
   readonly #addresses = new Set<string>()
   readonly #asking = new Set<string>()
   readonly #obstacles: FoundingObstacles
-  readonly #end: Deferred<Outcome<Uint8Array>> = deferred<Outcome<Uint8Array>>()
+  readonly #end: Deferred<Decision<Uint8Array>> = deferred<Decision<Uint8Array>>()
   #saving: Promise<void> = Promise.resolve()
   #nextRound: Deferred<void> = deferred()
 

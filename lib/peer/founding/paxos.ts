@@ -46,7 +46,7 @@ export type Answer<V> =
   | { readonly type: 'founded' }
 
 /** How the meeting ended for this process. */
-export type Outcome<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
+export type Decision<V> = { readonly type: 'decided'; readonly value: V } | { readonly type: 'founded' }
 
 export interface Effects<V> {
   /** Must be durable before the other effects are carried out. */
@@ -54,7 +54,7 @@ export interface Effects<V> {
   readonly ask?: { readonly to: readonly Attendee[]; readonly question: Question<V> }
   /** No acceptor in the quorum has a value. The runner builds one and calls `made`. */
   readonly make?: { readonly ballot: Ballot; readonly members: readonly Attendee[] }
-  readonly outcome?: Outcome<V>
+  readonly outcome?: Decision<V>
 }
 
 interface Campaign<V> {
@@ -94,7 +94,7 @@ export class FoundingCore<V> {
     this.#memory = memory ?? fresh
   }
 
-  get outcome(): Outcome<V> | undefined {
+  get outcome(): Decision<V> | undefined {
     const { decided, accepted } = this.#memory
     return decided && accepted !== undefined ? { type: 'decided', value: accepted.value } : undefined
   }

@@ -2,11 +2,11 @@ import { declarationsOf } from '../../drivers/declaration.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import { ownSoftware } from '../../model/level.js'
 import type { DriverStatus, NodeDescription } from '../../model/node.js'
-import { thisMachine } from './system-world.js'
+import { thisHost } from './system-world.js'
 
-/** Describes this process and its machine for the node record. */
+/** Describes this process and its host for the node record. */
 export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription {
-  const { hostname, os, arch, pid, cpus, memoryBytes } = thisMachine()
+  const { hostname, os, arch, pid, cpus, memoryBytes } = thisHost()
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) =>
     driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],

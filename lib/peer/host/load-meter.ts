@@ -1,9 +1,9 @@
-/** Samples and smooths the load of this machine and process. Publishes it on significant changes, and periodically. */
+/** Samples and smooths the load of this host and process. Publishes it on significant changes, and periodically. */
 
 import type { Clock } from '../../base/clock.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../contract/peers/worker-rows.js'
 
-/** Times of all CPUs since the machine started, in any one unit. */
+/** Times of all CPUs since the host started, in any one unit. */
 export interface CpuTimes {
   readonly busy: number
   readonly total: number
@@ -26,7 +26,7 @@ const newest = 0.3
 /** Noise thresholds: a fraction of total CPU or of free memory, and milliseconds of event loop lag. */
 const difference = 0.1
 const lagDifferenceMs = 50
-/** Minimum time between reports caused by load changes, so that a bursty machine does not flood gossip. */
+/** Minimum time between reports caused by load changes, so that a bursty host does not flood gossip. */
 const pauseMs = 10_000
 
 export class LoadMeter {

@@ -3,13 +3,13 @@ import { createSocket } from 'node:dgram'
 import { statfs } from 'node:fs/promises'
 import { isIPv6 } from 'node:net'
 import { cpus, hostname, networkInterfaces } from 'node:os'
-import { freeMemoryGauge, machineShare } from '../../drivers/host-share.js'
+import { freeMemoryGauge, hostShare } from '../../drivers/host-share.js'
 import type { InterfaceAddress } from '../../overlay/transport/index.js'
 
 /** Any port would do. */
 const discardPort = 9
 
-export interface Machine {
+export interface HostFacts {
   readonly hostname: string
   readonly os: string
   readonly arch: string
@@ -19,8 +19,8 @@ export interface Machine {
 }
 
 /** Processors and memory are those that this process may use. */
-export function thisMachine(): Machine {
-  const { cpus, memoryBytes } = machineShare()
+export function thisHost(): HostFacts {
+  const { cpus, memoryBytes } = hostShare()
   return {
     hostname: hostname(),
     os: process.platform,
@@ -33,15 +33,15 @@ export function thisMachine(): Machine {
 
 const engineBridges = /^(?:docker0|docker_gwbridge|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/
 
-/** Addresses this machine has now. */
-export function thisMachinesAddresses(): readonly InterfaceAddress[] {
+/** Addresses this host has now. */
+export function hostAddresses(): readonly InterfaceAddress[] {
   return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses.map((address) => (engineBridges.test(name) ? { ...address, isEngineBridge: true } : address)),
   )
 }
 
 /** The local source address for packets to `host`; undefined if there is no route. Sends nothing. */
-export async function thisMachinesSourceTo(host: string): Promise<string | undefined> {
+export async function hostSourceTo(host: string): Promise<string | undefined> {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
   try {
     return await new Promise((resolve) => {
@@ -55,8 +55,8 @@ export async function thisMachinesSourceTo(host: string): Promise<string | undef
   }
 }
 
-/** Milliseconds of all CPUs since the machine started. */
-export function thisMachinesCpuTimes(): { readonly busy: number; readonly total: number } {
+/** Milliseconds of all CPUs since the host started. */
+export function hostCpuTimes(): { readonly busy: number; readonly total: number } {
   let busy = 0
   let total = 0
   for (const { times } of cpus()) {
@@ -67,7 +67,7 @@ export function thisMachinesCpuTimes(): { readonly busy: number; readonly total:
   return { busy, total }
 }
 
-export const thisMachinesFreeMemory = freeMemoryGauge()
+export const hostFreeMemory = freeMemoryGauge()
 
 /** The space available to this user on the disk that holds `path`; undefined if unknown. */
 export async function freeDiskBytes(path: string): Promise<number | undefined> {

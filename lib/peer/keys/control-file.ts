@@ -22,7 +22,7 @@ const lookMs = 4_000
 /** Delay before replacing a certificate that is not yet valid by the local clock. An immediate retry would get the same. */
 const clocksMs = 60_000
 
-/** The file by which commands on this machine reach the running peer, with a certificate of their own that is kept fresh. */
+/** The file by which commands on this host reach the running peer, with a certificate of their own that is kept fresh. */
 export class ControlFile {
   readonly #world: ControlFileWorld
   #cancel: (() => void) | undefined

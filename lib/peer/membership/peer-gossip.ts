@@ -29,7 +29,7 @@ import { OwnEndpoints } from '../discovery/own-endpoints.js'
 import { ClockDifferences } from '../host/clock-differences.js'
 import { LoadAges } from '../host/load-ages.js'
 import { LoadMeter } from '../host/load-meter.js'
-import { thisMachine, thisMachinesCpuTimes, thisMachinesFreeMemory } from '../host/system-world.js'
+import { hostCpuTimes, hostFreeMemory, thisHost } from '../host/system-world.js'
 
 export interface PeerGossipOptions {
   readonly node: string
@@ -149,11 +149,11 @@ export class PeerGossip implements AsyncDisposable {
 
   /** Starts publishing this node's load and health. */
   meterLoad(agent: Pick<Agent, 'reserved'>, health: () => OwnHealth): void {
-    const { cpus, memoryBytes } = thisMachine()
+    const { cpus, memoryBytes } = thisHost()
     const meter = new LoadMeter({
       clock: this.#o.clock,
-      cpuTimes: thisMachinesCpuTimes,
-      memoryFreeBytes: thisMachinesFreeMemory,
+      cpuTimes: hostCpuTimes,
+      memoryFreeBytes: hostFreeMemory,
       unreserved: () => {
         const reserved = agent.reserved()
         return {

@@ -15,7 +15,7 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import { callEngine } from './engine-calls.js'
 
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | 'dial'>
-/** A live machine answers a connection attempt within this time. */
+/** A live host answers a connection attempt within this time. */
 const dialMs = 1_000
 /** How long to wait for a link to a worker. Its standby link moves to a new leader within a second. */
 const linkWithinMs = 1_500

@@ -10,7 +10,7 @@ import type { Identity } from '../../security/index.js'
 import { namedAddress } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
-import { thisMachinesAddresses, thisMachinesSourceTo } from '../host/system-world.js'
+import { hostAddresses, hostSourceTo } from '../host/system-world.js'
 import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
@@ -40,10 +40,10 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last })
 }
 
-/** Lets identical founders on several machines start with only a join string. Later starts keep the stored address. */
+/** Lets identical founders on several hosts start with only a join string. Later starts keep the stored address. */
 async function founderAddress({ options, plan, seeds }: PeerState): Promise<string | undefined> {
   if (options.expect === undefined || options.listen !== undefined || plan?.invitation?.token.seed === undefined) return undefined
-  return namedAddress((await seeds?.list()) ?? [], thisMachinesAddresses())
+  return namedAddress((await seeds?.list()) ?? [], hostAddresses())
 }
 
 async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
@@ -74,7 +74,7 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
     ...((await peer.seeds?.list()) ?? []),
     ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
   ]
-  const surroundings = { interfaces: thisMachinesAddresses(), sourceTo: thisMachinesSourceTo, others }
+  const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others }
   const address = await advertisedAddress(peer.thePool(), peer.options.advertise, surroundings)
   peer.identity.now = { ...peer.known(), address }
 }
@@ -89,8 +89,8 @@ export function watchAddress(peer: PeerState): void {
     peer.keyWork?.renewControlFile()
     await kept
   }
-  const machine = { interfaces: thisMachinesAddresses, sourceTo: thisMachinesSourceTo }
-  followAddress({ node, bound, advertise, told, clock, logger, signal, managers, moved, ...machine })
+  const place = { interfaces: hostAddresses, sourceTo: hostSourceTo }
+  followAddress({ node, bound, advertise, told, clock, logger, signal, managers, moved, ...place })
 }
 
 export function startGossip(peer: PeerState): void {
@@ -145,6 +145,6 @@ export function startIngress(peer: PeerState): void {
     random: systemRandom,
   })
   peer.ingress.start()
-  peer.theGossip().endpoints.routes = peer.ingress.routes
+  peer.theGossip().endpoints.catalog = peer.ingress.catalog
   peer.theGossip().endpoints.clients = peer.ingress.names.clients
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { findHosts } from '../../../lib/client/doctor/hosts.js'
 import { findSuspects, forwardRemedy, inputRemedy } from '../../../lib/drivers/docker/host/nftables.js'
-import { planOptions, planServers, readMachineDns } from '../../../lib/drivers/docker/host-dns.js'
+import { planOptions, planServers, readHostDns } from '../../../lib/drivers/docker/host-dns.js'
 
 const table = (name: string, chains: Readonly<Record<string, string>>): string =>
   `table ${name} {\n${Object.entries(chains)
@@ -34,7 +34,7 @@ t.test('a damaged list of rules never puts shell syntax into a command', async (
 
 t.test("containers get the servers behind systemd-resolved, and the node asks the machine's own", async (t) => {
   const plan = (daemon: string, system: string, own: string[] = []) =>
-    planServers(own, false, readMachineDns(daemon, system, 'nameserver fd00::1\nnameserver 10.0.0.9'))
+    planServers(own, false, readHostDns(daemon, system, 'nameserver fd00::1\nnameserver 10.0.0.9'))
   t.same(plan('', 'nameserver 127.0.0.53 # stub'), { next: ['10.0.0.9'], forwardTo: ['127.0.0.53'] })
   t.same(plan('', 'nameserver 127.0.0.1'), { next: [], forwardTo: ['127.0.0.1'] })
   t.same(plan('{', '#nameserver 10.0.0.2\nnameserver 10.0.0.1'), { next: ['10.0.0.1'], forwardTo: [] })
@@ -43,7 +43,7 @@ t.test("containers get the servers behind systemd-resolved, and the node asks th
 })
 
 t.test('ndots is taken out of the options, wherever it comes from', async (t) => {
-  const plan = (own: string[], system: string, daemon = '') => planOptions(own, readMachineDns(daemon, system, ''))
+  const plan = (own: string[], system: string, daemon = '') => planOptions(own, readHostDns(daemon, system, ''))
   t.equal(plan([], 'options edns0'), undefined)
   t.equal(plan(['rotate'], 'options ndots:5'), undefined)
   t.same(plan([], 'options edns0 ndots:0\noptions rotate'), ['edns0', 'rotate'])

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
-import { type Duty, Leadership } from '../../../lib/manager/keepers/leadership.js'
+import { type Keeper, Leadership } from '../../../lib/manager/keepers/leadership.js'
 
 /** Duties that record their starts and stops. Stopping waits for `release`. */
-function recorded(log: string[], release: Promise<void> = Promise.resolve()): (term: number) => readonly Duty[] {
+function recorded(log: string[], release: Promise<void> = Promise.resolve()): (term: number) => readonly Keeper[] {
   return (term) =>
     ['a', 'b'].map((name) => ({
       name,
@@ -12,13 +12,13 @@ function recorded(log: string[], release: Promise<void> = Promise.resolve()): (t
         await release
         log.push(`-${name}${term}`)
       },
-    })) as unknown as readonly Duty[]
+    })) as unknown as readonly Keeper[]
 }
 const noError = (error: unknown): void => {
   throw error
 }
 
-t.test('duties begin in order with the term and end in reverse with it', async (t) => {
+t.test('keepers begin in order with the term and end in reverse with it', async (t) => {
   const log: string[] = []
   const leadership = new Leadership(recorded(log), noError)
   leadership.gained(4)
@@ -28,7 +28,7 @@ t.test('duties begin in order with the term and end in reverse with it', async (
   t.same(log, ['+a4', '+b4', '-b4', '-a4'])
 })
 
-t.test('the duties of one term have ended before those of the next begin', async (t) => {
+t.test('the keepers of one term have ended before those of the next begin', async (t) => {
   const log: string[] = []
   const release = deferred()
   const leadership = new Leadership(recorded(log, release.promise), noError)
@@ -43,7 +43,7 @@ t.test('the duties of one term have ended before those of the next begin', async
   await leadership.stop()
 })
 
-t.test('a term that was lost before its duties began never begins them', async (t) => {
+t.test('a term that was lost before its keepers began never begins them', async (t) => {
   const log: string[] = []
   const leadership = new Leadership(recorded(log), noError)
   leadership.gained(4)
@@ -53,10 +53,10 @@ t.test('a term that was lost before its duties began never begins them', async (
   t.equal(leadership.term, undefined)
 })
 
-t.test('a duty that fails to stop does not keep the others from stopping', async (t) => {
+t.test('a keeper that fails to stop does not keep the others from stopping', async (t) => {
   const log: string[] = []
   const errors: unknown[] = []
-  const make = (): readonly Duty[] => [
+  const make = (): readonly Keeper[] => [
     { name: 'good', start: () => undefined, stop: async () => void log.push('stopped') },
     { name: 'bad', start: () => undefined, stop: () => Promise.reject(new Error('no')) },
   ]
@@ -65,10 +65,10 @@ t.test('a duty that fails to stop does not keep the others from stopping', async
   while (leadership.term !== 1) await Promise.resolve()
   await leadership.stop()
   t.same(log, ['stopped'])
-  t.match(errors, [/duty bad did not stop cleanly: no/])
+  t.match(errors, [/keeper bad did not stop cleanly: no/])
 })
 
-t.test('no duty starts if leadership is gained after stop', async (t) => {
+t.test('no keeper starts if leadership is gained after stop', async (t) => {
   const log: string[] = []
   const leadership = new Leadership(recorded(log, Promise.resolve()), noError)
   await leadership.stop()

@@ -22,7 +22,7 @@ class SharedWorld {
     this.wanted = wanted
   }
 
-  /** The duty of a leader with this raft id; `settled` resolves when it has nothing to do, or has failed at something. */
+  /** The keeper of a leader with this raft id; `settled` resolves when it has nothing to do, or has failed at something. */
   lead(self: number, asked: (change: ConfChange, o?: WaitOptions) => Promise<ConfState> = (change) => this.#change(change)) {
     const clock = fakeClock()
     let change = (): void => undefined
@@ -130,7 +130,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
   await keeper.stop()
 })
 
-t.test('stopping the duty ends its wait for a pending removal', async (t) => {
+t.test('stopping the keeper ends its wait for a pending removal', async (t) => {
   const shared = new SharedWorld([1, 2, 3], [1, 2])
   const waits = deferred<AbortSignal | undefined>()
   const { keeper } = shared.lead(1, (_change, { signal } = {}) => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { keptRows } from '../../../lib/backup/kept-rows.js'
 import type { Task } from '../../../lib/model/task.js'
 import { requestedRollback } from '../../../lib/orchestrator/index.js'
-import { brokenInvariants, resolveTask } from '../../../lib/store/index.js'
+import { brokenInvariants, findTask } from '../../../lib/store/index.js'
 import { packRow, unpackRow } from '../../../lib/store/row-codec.js'
 import { decode, encode } from '../../../lib/wire/codec.js'
 import { World } from './world.js'
@@ -83,7 +83,7 @@ t.test('a task that outlives its failed successor keeps its name and its restart
     ['on-failure', 'complete'],
   ] as const) {
     const world = new World({ restart: { when } }).deploy('missing').run()
-    const task = resolveTask(world.tables, 'web.1')
+    const task = findTask(world.tables, 'web.1')
     t.match(task, { generation: 1, observed: 'running' })
     world.observe(task, end)
     t.strictSame(world.run().serving, [], when)

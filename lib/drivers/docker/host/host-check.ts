@@ -22,7 +22,7 @@ export interface HostWorld extends ProbeWorld, Pick<DriverHost, 'logger' | 'stat
 
 /** Each look at the firewall runs a program, so containers that start together share one look. */
 const lookMs = { periodic: 10_000, fresh: 2_000 }
-/** Covers the start of the proxy and of two containers on a busy machine. */
+/** Covers the start of the proxy and of two containers on a busy host. */
 const probeMs = 40_000
 
 export class HostCheck {

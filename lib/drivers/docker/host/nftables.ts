@@ -39,7 +39,7 @@ export function inputRemedy({ chains }: Suspects): string {
   return [...new Set(commands)].join('; ')
 }
 
-/** The commands that let containers reach other machines. Undefined if no chain is in their way. */
+/** The commands that let containers reach other hosts. Undefined if no chain is in their way. */
 export function forwardRemedy({ chains }: Suspects): string | undefined {
   const rules = ['iifname docker0', `iifname '"br-*"'`, 'ct state established,related']
   return chains.flatMap((chain) => rules.map((rule) => `nft insert rule ${chain} ${rule} accept`)).join('; ') || undefined

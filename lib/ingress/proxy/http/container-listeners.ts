@@ -20,7 +20,7 @@ export async function listenersOfContainer(task: string, address: string): Promi
   for (const pid of (await readdir('/proc').catch(() => [])).filter((name) => /^\d+$/.test(name))) {
     if (!(await read(pid, 'net/fib_trie')).replace(/\s+/g, ' ').includes(` ${address} /32 host LOCAL`)) continue
     found = pid
-    // Two engines of one machine may give out the same address.
+    // Two engines of one host may give out the same address.
     if ((await read(pid, 'environ')).includes(task)) break
   }
   return found === undefined ? [] : parseListeners((await read(found, 'net/tcp')) + (await read(found, 'net/tcp6')))

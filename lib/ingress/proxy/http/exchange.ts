@@ -27,7 +27,7 @@ import {
   wantsUpgrade,
 } from './messages.js'
 
-export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'routes' | 'passages'> {
+export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
 }
 
@@ -67,7 +67,7 @@ export class Exchange {
     this.#request = request
     this.#response = response
     this.#forwarded = forwarded
-    this.#passage = { socket: request.socket, carries: 'http', service: world.routes.service(forwarded.to.service) }
+    this.#passage = { socket: request.socket, carries: 'http', service: world.catalog.service(forwarded.to.service) }
   }
 
   start(): void {

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { portRefOf } from '../../../discovery/index.js'
-import type { ServiceRoute } from '../../../model/catalog.js'
+import type { CatalogService } from '../../../model/catalog.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../model/http-route.js'
 import { collide, type PortClaim, type ResolvedPort } from '../../../model/port.js'
 import type { Destination } from '../../destination.js'
@@ -31,7 +31,7 @@ export class HttpRoutes implements ProxyPart {
   readonly #exchanges: ExchangeWorld
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
-  #services: readonly ServiceRoute[] = []
+  #services: readonly CatalogService[] = []
   #index = new RouteIndex<Entry>([])
   /** The hosts with a certificate that are IP addresses. */
   #addresses: readonly string[] = []
@@ -44,7 +44,7 @@ export class HttpRoutes implements ProxyPart {
   }
 
   refresh(): void {
-    const services = this.#context.routes.services().filter(({ routes }) => routes !== undefined)
+    const services = this.#context.catalog.services().filter(({ routes }) => routes !== undefined)
     if (services.length !== this.#services.length || services.some((each, at) => each !== this.#services[at]))
       this.#read(services)
     const served = this.#schemes.filter((scheme) => this.whyClosed(scheme) === undefined)
@@ -73,7 +73,7 @@ export class HttpRoutes implements ProxyPart {
     if (!this.#schemes.includes(scheme))
       return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
     const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
-    const holder = this.#context.routes.services().find(({ ports }) => ports.some(takes))
+    const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
     return holder && `port ${claim.port} is published by service ${holder.name}`
   }
 
@@ -83,7 +83,7 @@ export class HttpRoutes implements ProxyPart {
     return reasons.length === 0 || reasons.includes(undefined) ? undefined : `the node serves no HTTP routes: ${reasons[0]}`
   }
 
-  #read(services: readonly ServiceRoute[]): void {
+  #read(services: readonly CatalogService[]): void {
     const entries = services.flatMap(entriesOf)
     this.#services = services
     this.#index = new RouteIndex(entries)
@@ -147,7 +147,7 @@ export class HttpRoutes implements ProxyPart {
   }
 }
 
-function entriesOf({ id: service, ports, routes = [], certificates = [] }: ServiceRoute): readonly Entry[] {
+function entriesOf({ id: service, ports, routes = [], certificates = [] }: CatalogService): readonly Entry[] {
   return routes.map((route) => {
     const port = ports[route.portIndex] as ResolvedPort
     const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem

@@ -29,7 +29,7 @@ export async function answerLeader(context: ProxyContext, http: HttpRoutes, requ
 
 async function checkListener(context: ProxyContext, http: HttpRoutes, request: RequestOf<'listener'>): Promise<ProxyAnswer> {
   const { port, scheme, service } = request
-  const published = context.routes
+  const published = context.catalog
     .service(service ?? '')
     ?.ports.find((each) => each.published === port && each.protocol === 'tcp')
   const address = published?.address ?? context.publishAddress()

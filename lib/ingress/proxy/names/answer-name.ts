@@ -1,12 +1,12 @@
 /** Decides what a host name means to a container. Pure. */
-import type { RouteTable } from '../../../discovery/index.js'
-import type { ServiceRoute } from '../../../model/catalog.js'
+import type { Catalog } from '../../../discovery/index.js'
+import type { CatalogService } from '../../../model/catalog.js'
 import { parseTaskId } from '../../../model/task.js'
 import type { Found } from './dns-messages.js'
 
 /** One network as this node sees it. */
 export interface NetworkView {
-  readonly names: ReadonlyMap<string, readonly ServiceRoute[]>
+  readonly names: ReadonlyMap<string, readonly CatalogService[]>
   /** Undefined if none is free, or if the task's node seems dead. @param owner A service's name or a task's id. */
   virtualAddressOf(owner: string): string | undefined
   /** The own address of a container of this node. */
@@ -24,53 +24,53 @@ const ttlSeconds = { service: 5, task: 1 }
 const tasksPrefix = 'tasks.'
 
 /** Undefined if no service on the asker's networks has the name. */
-export function resolveName(name: string, asker: Asker, routes: RouteTable): Found | undefined {
-  const meant = servicesNamed(name, asker, routes)
+export function answerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  const meant = servicesNamed(name, asker, catalog)
   if (meant !== undefined) {
     const { network, services } = meant
     const addresses = services.flatMap(
       (service) =>
-        ownAddress(service, asker, network, routes) ??
+        ownAddress(service, asker, network, catalog) ??
         network.virtualAddressOf(service.name) ??
-        taskAddresses(service, network, routes),
+        taskAddresses(service, network, catalog),
     )
     return { addresses, ttlSeconds: ttlSeconds.service }
   }
-  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, routes) : undefined
+  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
   if (listed === undefined) return undefined
   return {
-    addresses: listed.services.flatMap((service) => taskAddresses(service, listed.network, routes)),
+    addresses: listed.services.flatMap((service) => taskAddresses(service, listed.network, catalog)),
     ttlSeconds: ttlSeconds.task,
   }
 }
 
 /** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
-function servicesNamed(name: string, { task, networks }: Asker, routes: RouteTable) {
-  const stack = task && routes.service(task.service)?.stack
-  let first: { readonly network: NetworkView; readonly services: readonly ServiceRoute[] } | undefined
+function servicesNamed(name: string, { task, networks }: Asker, catalog: Catalog) {
+  const stack = task && catalog.service(task.service)?.stack
+  let first: { readonly network: NetworkView; readonly services: readonly CatalogService[] } | undefined
   for (const network of networks) {
     const services = network.names.get(name)
     if (services === undefined) continue
     const own = services.filter((service) => service.stack === stack)
-    if (own.length > 0) return { network, services: preferServing(own, routes) }
-    first ??= { network, services: preferServing(services, routes) }
+    if (own.length > 0) return { network, services: preferServing(own, catalog) }
+    first ??= { network, services: preferServing(services, catalog) }
   }
   return first
 }
 
-function preferServing(services: readonly ServiceRoute[], routes: RouteTable): readonly ServiceRoute[] {
-  const serving = services.filter(({ id }) => routes.ready(id).length > 0)
+function preferServing(services: readonly CatalogService[], catalog: Catalog): readonly CatalogService[] {
+  const serving = services.filter(({ id }) => catalog.ready(id).length > 0)
   return serving.length > 0 ? serving : services
 }
 
 /** A server may bind to its own name, or probe itself by it. That works while its task starts, and always for a single replica. */
-function ownAddress(service: ServiceRoute, { task }: Asker, network: NetworkView, routes: RouteTable): string | undefined {
+function ownAddress(service: CatalogService, { task }: Asker, network: NetworkView, catalog: Catalog): string | undefined {
   if (task?.service !== service.id) return undefined
   const slot = parseTaskId(task.id)?.slot
-  const isAlone = routes.tasksOf(service.id).every(({ id }) => parseTaskId(id)?.slot === slot)
-  return isAlone || routes.task(task.id)?.state === 'starting' ? network.containerAddressOf(task.id) : undefined
+  const isAlone = catalog.tasksOf(service.id).every(({ id }) => parseTaskId(id)?.slot === slot)
+  return isAlone || catalog.task(task.id)?.state === 'starting' ? network.containerAddressOf(task.id) : undefined
 }
 
-function taskAddresses(service: ServiceRoute, network: NetworkView, routes: RouteTable): readonly string[] {
-  return routes.ready(service.id).flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
+function taskAddresses(service: CatalogService, network: NetworkView, catalog: Catalog): readonly string[] {
+  return catalog.ready(service.id).flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
 }

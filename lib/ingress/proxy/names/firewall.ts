@@ -33,7 +33,7 @@ export async function uninstall(bridge: NetworkBridge): Promise<void> {
 export async function sweep(saved: string): Promise<void> {
   const present = new Set((await readFile('/proc/net/dev', 'utf8')).match(/\S+(?=:)/g))
   for (const device of devicesIn(saved).filter((each) => !present.has(each)))
-    await restore(removeScript(device, saved)).catch(ignore) // another peer of this machine may have been faster
+    await restore(removeScript(device, saved)).catch(ignore) // another peer of this host may have been faster
 }
 
 function route(verb: string, bridge: NetworkBridge): Promise<string> {

@@ -1,6 +1,6 @@
 /**
  * Keeps a listener and a firewall rule for each wanted port of a bridge. Listening on `VIRTUAL:80` itself would fail whenever the
- * machine listens on port 80 of all addresses, as it does for a published port.
+ * host listens on port 80 of all addresses, as it does for a published port.
  */
 import type { Socket as UdpSocket } from 'node:dgram'
 import type { Server } from 'node:net'

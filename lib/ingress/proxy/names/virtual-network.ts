@@ -2,7 +2,7 @@
 import type { AddressInfo, Socket } from 'node:net'
 import { namesOn, portByNumber } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
-import type { ServiceRoute } from '../../../model/catalog.js'
+import type { CatalogService } from '../../../model/catalog.js'
 import { type Destination, destinationAt } from '../../destination.js'
 import type { ProxyContext } from '../context.js'
 import { forwardTcp } from '../forward-tcp.js'
@@ -38,9 +38,9 @@ export class VirtualNetwork implements NetworkView {
   /** In order of use. */
   readonly #used: Map<string, VirtualPort>
   /** By name. */
-  #services = new Map<string, ServiceRoute>()
+  #services = new Map<string, CatalogService>()
   #hasWarned = false
-  /** An earlier proxy served this bridge, and the routes have not arrived since. */
+  /** An earlier proxy served this bridge, and the catalog has not arrived since. */
   #isTakingOver: boolean
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
@@ -54,7 +54,7 @@ export class VirtualNetwork implements NetworkView {
     this.#isTakingOver = ports.length > 0
   }
 
-  readServices(all: readonly ServiceRoute[]): void {
+  readServices(all: readonly CatalogService[]): void {
     this.names = namesOn(this.bridge.network, all)
     this.#services = new Map([...this.names.values()].flat().map((service) => [service.name, service]))
     if (!this.#isTakingOver || this.#services.size === 0) return
@@ -64,8 +64,8 @@ export class VirtualNetwork implements NetworkView {
   }
 
   virtualAddressOf(owner: string): string | undefined {
-    const { routes, balancer } = this.#world.context
-    if (balancer.silentNodes.has(routes.task(owner)?.node ?? '')) return undefined
+    const { catalog, balancer } = this.#world.context
+    if (balancer.silentNodes.has(catalog.task(owner)?.node ?? '')) return undefined
     const before = this.#book.owners.size
     const address = this.#book.addressOf(owner)
     if (this.#book.owners.size > before) this.#world.changed()
@@ -86,7 +86,7 @@ export class VirtualNetwork implements NetworkView {
 
   /** Brings listeners and rules up to date. Calls must not overlap. */
   async sync(): Promise<void> {
-    // A restarted peer has containers before it has routes.
+    // A restarted peer has containers before it has the catalog.
     if (this.#services.size > 0) this.#book.keepOnly((owner) => this.#serviceOf(owner) !== undefined)
     for (const [key, { address }] of this.#used) if (!this.#book.owners.has(address)) this.#used.delete(key)
     const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
@@ -167,9 +167,9 @@ export class VirtualNetwork implements NetworkView {
   }
 
   /** Undefined once the owner has ended or left this network. */
-  #serviceOf(owner: string): ServiceRoute | undefined {
-    const { routes } = this.#world.context
-    const task = routes.task(owner)
-    return this.#services.get((task && routes.service(task.service)?.name) ?? owner)
+  #serviceOf(owner: string): CatalogService | undefined {
+    const { catalog } = this.#world.context
+    const task = catalog.task(owner)
+    return this.#services.get((task && catalog.service(task.service)?.name) ?? owner)
   }
 }

@@ -3,7 +3,7 @@ import { messageOf } from '../../../base/errors.js'
 import { limited } from '../../../base/limited.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
-import { resolveName } from './answer-name.js'
+import { answerName } from './answer-name.js'
 import { Containers } from './containers.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
 import { savedRules, sweep, uninstall } from './firewall.js'
@@ -12,7 +12,7 @@ import { VirtualNetwork } from './virtual-network.js'
 
 /** Changes within this time share one run of iptables. */
 const syncMs = 50
-/** A reload of the machine's firewall removes the rules. They are back within this time; each check runs a program. */
+/** A reload of the host's firewall removes the rules. They are back within this time; each check runs a program. */
 const repairMs = 5_000
 
 export class VirtualNetworks implements ProxyPart {
@@ -28,9 +28,9 @@ export class VirtualNetworks implements ProxyPart {
   constructor(context: ProxyContext) {
     this.#context = context
     context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
-    context.routes.observe(({ services, removed }) => {
+    context.catalog.observe(({ services, removed }) => {
       if (services.length + removed.length === 0) return
-      for (const network of this.#networks.values()) network.readServices(context.routes.services())
+      for (const network of this.#networks.values()) network.readServices(context.catalog.services())
     })
   }
 
@@ -91,7 +91,7 @@ export class VirtualNetworks implements ProxyPart {
     }
     const dns = new DnsServer(zone, context.counters)
     const network = new VirtualNetwork(bridge, saved, { context, containers, dns, changed: () => this.refresh() })
-    network.readServices(context.routes.services())
+    network.readServices(context.catalog.services())
     this.#networks.set(bridge.device, network)
     return network
   }
@@ -101,7 +101,7 @@ export class VirtualNetworks implements ProxyPart {
     if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
     const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
-    const found = resolveName(name, task ? { task, networks } : { networks }, this.#context.routes)
+    const found = answerName(name, task ? { task, networks } : { networks }, this.#context.catalog)
     return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
   }
 

@@ -6,10 +6,10 @@ import { endedWithNode, stoppedMessage, wasDisplaced } from '../../../model/task
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 
-type Verdict = KeptVersion['verdict']
+type VersionVerdict = KeptVersion['verdict']
 
 /** A version is good only if it has run healthy: the leader has recorded that, or its tasks show it now. */
-export function verdictOnReplaced(view: View, service: Service, atMs: number): Verdict {
+export function verdictOnReplaced(view: View, service: Service, atMs: number): VersionVerdict {
   if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
   const { id, rollout } = service
   if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
@@ -47,7 +47,7 @@ function hasCompleted(view: View, service: string): boolean {
 }
 
 /** Older managers apply the same log, so these rules must not change. */
-function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): Verdict {
+function verdictBelowLevel5(view: View, { id, rollout, spec }: Service): VersionVerdict {
   const census = view.census(id)
   const running = view.runningOfService(id).size > 0
   // Restoring a version skips its gate, so the version must have passed that gate once.
