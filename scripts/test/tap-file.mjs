@@ -120,10 +120,10 @@ function removeFixtures(path) {
   }
 }
 
-function describe({ diff, found, wanted, at, stack, message } = {}) {
+function describe({ diff, found, wanted, at, stack, message, story } = {}) {
   const place = at && `${at.fileName}:${at.lineNumber}:${at.columnNumber}`
   const text = JSON.stringify({ message, found, wanted, at: place, stack }, undefined, 2)
-  return `${diff ?? ''}\n${text.slice(0, 2_000)}`
+  return `${diff ?? ''}\n${text.slice(0, 2_000)}${story === undefined ? '' : `\n${story}`}`
 }
 
 /** Turns places in dist/ into places in the sources. With `--enable-source-maps` every test that passes would pay for that too. */

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { checkHistory, parseHistory } from '../../lib/sim/linearizability/index.js'
 import { faults } from '../chaos/faults/index.js'
-import { type ChaosReport, isGood, runChaos, whyMissing } from '../chaos/run.js'
+import { type ChaosReport, runChaos, whyMissing } from '../chaos/run.js'
 
 const missing = whyMissing()
 const troubleMs = 20_000
@@ -20,11 +20,11 @@ t.test(
     const said: string[] = []
     report = await runChaos({ seed, troubleMs, historyFile, say: (words) => said.push(words) })
     const { verdict, crashes, recovered, operations, history, faults: made } = report
-    if (!isGood(report)) t.comment(said.join('\n'))
-    t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`)
-    t.equal(recovered, true, `seed ${seed}: everybody is served after everything was healed`)
-    t.strictSame(crashes, [], 'no process ended by itself')
-    t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`)
+    const told = { story: said.join('\n') }
+    t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, told)
+    t.equal(recovered, true, `seed ${seed}: everybody is served after everything was healed`, told)
+    t.strictSame(crashes, [], 'no process ended by itself', told)
+    t.strictSame(report.differences, [], `seed ${seed}: all managers hold the same rows`, told)
     t.ok(Math.min(made.kill ?? 0, made.pause ?? 0, made.clock ?? 0, made.exchange ?? 0) > 0, JSON.stringify(made))
     t.ok(operations.acknowledged > 20, JSON.stringify(operations))
     t.same(parseHistory(readFileSync(historyFile, 'utf8')), history, 'another checker can read all of it')
