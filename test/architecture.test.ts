@@ -261,7 +261,8 @@ t.test("in ingress, the proxy's process shares no code with the peer and the app
 })
 
 t.test('no code tests the name of a verb', async (t) => {
-  const test = /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
+  const test =
+    /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
   t.same(
     files.filter((file) => test.test(readFileSync(file, 'utf8'))),
     [],

@@ -19,8 +19,8 @@ function falsify<Answer>(t: Test, verb: string, change: (answer: Answer) => Answ
   } as typeof carryOut
 }
 
-async function promiseBrokenBy(steps: string): Promise<string | undefined> {
-  return (await simulate({ seed: 1, steps: parseSteps(steps) })).broken?.promise
+async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefined> {
+  return (await simulate({ seed, steps: parseSteps(steps) })).broken?.promise
 }
 
 t.test('the 200 seeds of simulated/seeds-*.test.ts meet every kind of step', async (t) => {
@@ -83,7 +83,8 @@ t.test('a leader that replaces all slots at once breaks the promise of service',
       o,
     )
   }
-  t.equal(await promiseBrokenBy('deploy good'), 'service')
+  // In seed 1 one replica is so slow to stop that the other's successor is healthy by then.
+  t.equal(await promiseBrokenBy('deploy good', 2), 'service')
 })
 
 t.test('an error that escapes from a verb breaks the promise of rest', async (t) => {
