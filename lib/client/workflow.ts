@@ -1,7 +1,9 @@
 /** What the steps of one long call share: the plain calls, one signal, one deadline, and the listener for progress. */
-import type { Clock } from '../base/clock.js'
+import { abortable } from '../base/abort.js'
+import { type Clock, timerMaxMs } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { settlesWithin } from '../base/pause.js'
 import { type Call, deadlineMsMax } from '../contract/call.js'
 import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
@@ -73,12 +75,38 @@ export class Workflow<in Event = never> {
       )
   }
 
-  /** A listener's mistake must not leave a change half done. */
+  /**
+   * Call this before the first write. Otherwise a call that is out of time would still make its changes.
+   * @throws {SkeinError} ERR_SKEIN_ABORTED, ERR_SKEIN_TIMEOUT
+   */
+  throwIfOver(): void {
+    this.throwIfAborted()
+    const { deadlineMs = Number.POSITIVE_INFINITY } = this.#options
+    if (this.clock.now() - this.#startMs >= deadlineMs) throw this.#timedOut(deadlineMs)
+  }
+
+  /** Waits for the caller's own code before the first write, but not past the signal or the deadline. Throws as `throwIfOver`. */
+  async within<T>(answer: T | Promise<T>): Promise<T> {
+    const { signal, deadlineMs } = this.#options
+    const work = signal === undefined ? Promise.resolve(answer) : abortable(Promise.resolve(answer), signal, this.name)
+    if (deadlineMs !== undefined && !(await settlesWithin(work, this.clock, Math.min(this.remainingMs ?? 0, timerMaxMs))))
+      throw this.#timedOut(deadlineMs)
+    return await work
+  }
+
+  #timedOut(timeoutMs: number): SkeinError {
+    const words = `${this.name}: the time ran out before the first write; nothing was changed`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.name, timeoutMs })
+  }
+
+  /** A listener's mistake must not leave a change half done. A listener that returns a promise is not waited for. */
   emit(event: Event | WaitEvent): void {
+    const report = (error: unknown): void => this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
     try {
-      this.#options.onProgress?.(event)
+      const returned: unknown = this.#options.onProgress?.(event)
+      if (returned !== undefined) Promise.resolve(returned).catch(report)
     } catch (error) {
-      this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
+      report(error)
     }
   }
 

@@ -23,7 +23,8 @@ export interface Stacks {
    * )
    * @throws Before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
    * ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something `external` is
-   * missing), ERR_SKEIN_PRECONDITION (a build failed, or the cluster's level is too low), ERR_SKEIN_VERSION_CONFLICT (`ifVersion`)
+   * missing), ERR_SKEIN_PRECONDITION (a build failed, or the cluster's level is too low), ERR_SKEIN_VERSION_CONFLICT (`ifVersion`),
+   * ERR_SKEIN_TIMEOUT
    * @throws Later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED,
    * ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
    */
@@ -46,7 +47,8 @@ export interface Stacks {
    * Everything that belongs to a stack. An interrupted deploy may have left a stack without services.
    * @example
    * const { services, secrets } = await cluster.stacks.get('shop')
-   * @throws ERR_SKEIN_NOT_FOUND
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NO_QUORUM (a manager without a quorum does not know the stack), ERR_SKEIN_FORBIDDEN (a
+   * worker's key, which may only `list`)
    */
   get(name: string, o?: Call): Promise<StackDetails>
   /**

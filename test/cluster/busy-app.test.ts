@@ -54,6 +54,7 @@ await t.test('without a quorum each answer is marked or refused, and the writer 
       refused,
     ),
     t.resolveMatch(leader.services.get('web'), { stale: true }),
+    t.rejects(leader.stacks.get('unknown'), { code: 'ERR_SKEIN_NO_QUORUM' }),
     t.resolveMatch(leader.services.versions('web'), [{ stale: true }]),
     t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),
   ])

@@ -37,6 +37,16 @@ secrets: {key: {file: key.txt}}`
   t.strictSame(names(plan.services), ['shop_db', 'shop_web'])
   await t.rejects(stacks.deploy(source, { confirm: () => false }), { code: 'ERR_SKEIN_ABORTED', detail: { what: 'confirm' } })
   await t.rejects(stacks.deploy(source, { signal: AbortSignal.abort() }), { code: 'ERR_SKEIN_ABORTED' })
+  const unanswered = () => new Promise<boolean>(() => undefined)
+  await t.rejects(stacks.deploy(source, { confirm: unanswered, deadlineMs: 300 }), { code: 'ERR_SKEIN_TIMEOUT' })
+  const giveUp = new AbortController()
+  const leave = (): Promise<boolean> => {
+    giveUp.abort()
+    return unanswered()
+  }
+  await t.rejects(stacks.deploy(source, { confirm: leave, signal: giveUp.signal }), { code: 'ERR_SKEIN_ABORTED' })
+  const late = (): boolean => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 310) === 'timed-out'
+  await t.rejects(stacks.deploy(source, { confirm: late, deadlineMs: 300 }), { code: 'ERR_SKEIN_TIMEOUT' })
   await t.rejects(
     stacks.get('shop'),
     { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'stack', ref: 'shop' } },
@@ -62,6 +72,11 @@ secrets: {key: {file: key.txt}}`
   }
   t.match(await stacks.deploy({ file: 'stack.yml', cwd }, { prune: true, onProgress: broken }), { removed: ['shop_web'] })
   t.match(warnings.join(), 'onProgress threw: a bug of the listener')
+  await stacks.deploy(
+    { name: 'shop', text: `services: {db: ${service('serve')}}` },
+    { onProgress: () => Promise.reject(new Error('later')) },
+  )
+  t.match(warnings.join(), 'onProgress threw: later')
 
   const failing = service('crash', 'deploy: {restart_policy: {max_attempts: 1, delay: 1ms}}')
   const bad = { name: 'bad', text: `services: {good: ${service('serve')}, worse: ${failing}}` }

@@ -32,7 +32,7 @@ export async function deployStack(
   const given = await loadSource(flow, source)
   let prepared = await prepareDeploy(flow, given, { prune, build })
   refuseChangedStack(prepared, ifVersion)
-  if (confirm !== undefined && (await confirm(diffOf(prepared))) !== true)
+  if (confirm !== undefined && (await flow.within(confirm(diffOf(prepared)))) !== true)
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
     })
@@ -40,6 +40,7 @@ export async function deployStack(
   // Builds can take minutes, so the cluster is read again afterwards.
   if (builds.length > 0) prepared = await prepareDeploy(flow, await withImagesBuilt(flow, { ...given, builds }), { prune, build })
   refuseChangedStack(prepared, ifVersion)
+  flow.throwIfOver()
   await reserveData(flow, prepared.stack.services)
   const record = new DeployRecord(flow, prepared.stack)
   try {

@@ -21,7 +21,7 @@ export async function listStacks(cluster: PlainCalls, o: Call | undefined): Prom
   return { ...all, items: byName([...members].map(([name, services]) => summaryOf(name, services))) }
 }
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NO_QUORUM */
 export async function getStack(cluster: PlainCalls, name: string, o: Call | undefined): Promise<StackDetails> {
   headOf('stacks.get', o)
   if (typeof name !== 'string') throw invalidOption('name', `stacks: expected the name of a stack, got ${typeof name}`, undefined)
@@ -32,18 +32,22 @@ export async function getStack(cluster: PlainCalls, name: string, o: Call | unde
     cluster.secrets.list(filter, call),
     cluster.networks.list(filter, call),
   ])
-  if (lists.every(({ items }) => items.length === 0))
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${name}"; skein stack ls lists what there is`, {
-      kind: 'stack',
-      ref: name,
-    })
+  const stale = lists.some((list) => list.stale)
+  if (lists.every(({ items }) => items.length === 0)) {
+    const words = `no stack "${name}"; skein stack ls lists what there is`
+    if (!stale) throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: name })
+    // The stack may exist in entries that this manager lacks.
+    const { voters, reachable } = (await cluster.clusterStatus(call)).quorum
+    const refusal = `stack "${name}": the manager has no quorum, and cannot tell whether it exists. Bring managers back`
+    throw new SkeinError('ERR_SKEIN_NO_QUORUM', refusal, { voters, reachable })
+  }
   const [services, configs, secrets, networks] = lists
   return {
     ...summaryOf(name, services.items),
     secrets: secrets.items,
     configs: byName(configs.items),
     networks: networks.items,
-    stale: lists.some(({ stale }) => stale),
+    stale,
   }
 }
 

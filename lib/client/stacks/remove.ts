@@ -19,6 +19,7 @@ export async function removeStacks(
   const { cluster } = flow
   // Look up all stacks before removing any, so that a typo removes nothing.
   const stacks = await Promise.all([...new Set([named].flat())].map((name) => getStack(cluster, name, flow.call)))
+  flow.throwIfOver()
   const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
   const record = (kind: StackChange['kind'], name: string): void => {
     done[kind].push(name)
