@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import type { ContainerSettings } from '../model/container.js'
 import type { RestartPolicy } from '../model/service.js'
 import { readBuild } from './build.js'
-import { lacksDirectory } from './enclosure.js'
+import { lacksDirectory, warnIfEnclosed } from './enclosure.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
@@ -73,7 +73,9 @@ export function containerKeys(context: FileContext) {
         { dir: enclosure?.hasDirectory === false ? undefined : lines.dirOf(field.line), home },
         findings,
       )
-      return mount?.type === 'bind' && lacksDirectory(mount.source, field, enclosure, findings) ? undefined : mount
+      if (mount?.type !== 'bind') return mount
+      warnIfEnclosed(mount.source, field, enclosure, findings)
+      return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : mount
     }),
     tmpfs: oneOrListOf(readTmpfs),
     restart: readRestart,

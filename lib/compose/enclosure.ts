@@ -20,10 +20,23 @@ export const notEnclosedWords = 'it is not among the `files` that came with the 
 
 /** Refuses a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
 export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): boolean {
-  if (enclosure?.hasDirectory !== false || path.startsWith('/')) return false
+  if (enclosure === undefined || path.startsWith('/')) return false
+  if (/^~(?:\/|$)/.test(path)) {
+    refuse(at, `${path} starts at a home directory; pass HOME in \`env\`, or use a named volume or an absolute path`, findings)
+    return true
+  }
+  if (enclosure.hasDirectory) return false
   const remedy = 'use a named volume or an absolute path, or pass `dir`'
   refuse(at, `${path} is relative, and a stack that is given as text has no directory; ${remedy}`, findings)
   return true
+}
+
+/** A bind mount shows the node's path, so a file that came with the text would not reach the container. */
+export function warnIfEnclosed(source: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): void {
+  if (enclosure === undefined || !source.startsWith(`${enclosure.root}${sep}`)) return
+  findings.budget.spend(enclosure.files.size, at)
+  if ([...enclosure.files.keys()].some((path) => path === source || path.startsWith(`${source}${sep}`)))
+    warn(at, `${source} is mounted from the node, not from \`files\`; to send a file to the task, use \`configs\``, findings)
 }
 
 /** Gives a build its files and its Dockerfile, so that it needs no disk. Without a Dockerfile, a named image is pulled instead. */

@@ -65,7 +65,7 @@ function readEnvFile(
   findings.budget.spend(content.text.length, at)
   const lookUp = (name: string): string | undefined => variables.lookUp(name) ?? before.get(name)?.value.text
   const found = isRaw ? readRawEnvText(content, lookUp) : readEnvText(content, lookUp)
-  return entriesOf(found, basename(file), at, findings)
+  return entriesOf(found, basename(file), at, { variables, findings })
 }
 
 /** The service uses every variable of the file, so any problem in the file makes the stack invalid. */
@@ -73,7 +73,7 @@ function entriesOf(
   { variables, unreadable }: EnvText,
   file: string,
   at: Field,
-  findings: Reading['findings'],
+  { variables: { ifMissing }, findings }: Pick<Reading, 'variables' | 'findings'>,
 ): readonly Variable[] {
   const { path, line } = at
   findings.budget.spend(valueBytes * unreadable.length, at)
@@ -82,8 +82,8 @@ function entriesOf(
     findings.budget.spend(valueBytes + (value?.length ?? 0), at)
     if (problem !== undefined) findings.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
     for (const each of unset) {
-      const why = `${file}:${lineThere}: ${name}: the variable ${each} is not set; the empty text was used`
-      findings.warnings.push({ path, line, why })
+      const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'
+      findings[ifMissing].push({ path, line, why: `${file}:${lineThere}: ${name}: the variable ${each} is not set; ${outcome}` })
     }
     return value === undefined ? [] : [{ key: name, line, value: { kind: 'scalar', line, value, text: value } }]
   })

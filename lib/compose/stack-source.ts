@@ -123,6 +123,12 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
   }
   if (texts.length < files.length) return undefined // some files are not loaded yet
   const dotEnvs = envFiles.length === 0 ? [resolve(ownDir, '.env')] : envFiles.map((file) => resolve(dir, file))
+  // Only the default `.env` is optional.
+  for (const path of envFiles.length === 0 ? [] : dotEnvs) {
+    const content = contents.get(path)
+    if (content !== undefined && !('text' in content) && content.isAbsent)
+      findings[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
+  }
   // The including stack's variables win, then those of the last file.
   const own = {
     ...reading,

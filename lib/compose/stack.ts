@@ -169,7 +169,7 @@ function byProfile(
 ): { readonly active: Field; readonly others: readonly string[] } {
   const { source } = field
   if (source.kind !== 'map') return { active: field, others: [] }
-  if (source.entries.length === 0) wrong(field, 'a map of services', findings)
+  if (source.entries.length === 0) refuse(field, 'expected a map of services, and it is empty', findings)
   const others: string[] = []
   const entries = source.entries.filter(({ key, value }) => {
     const given = entryOf(value, 'profiles')

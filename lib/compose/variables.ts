@@ -29,6 +29,11 @@ export class Variables {
     this.#ifUnset = ifUnset
   }
 
+  /** Where a missing variable, or a missing file of variables, is noted. */
+  get ifMissing(): 'problems' | 'warnings' {
+    return this.#ifUnset === 'refuse' ? 'problems' : 'warnings'
+  }
+
   /** The variables of an included file. These variables win over those of its `.env`. */
   over(dotEnv: DotEnv): Variables {
     return new Variables(this.lookUp, dotEnv, this.#ifUnset)
@@ -58,15 +63,15 @@ export class Variables {
     }
     for (const name of result.unset) {
       this.missed.add(name)
-      const isRefused = this.#ifUnset === 'refuse'
-      const outcome = isRefused ? `pass it in \`env\`, or give it a default, as \${${name}:-}` : 'the empty text was used'
+      const outcome =
+        this.ifMissing === 'problems' ? `pass it in \`env\`, or give it a default, as \${${name}:-}` : 'the empty text was used'
       const why = `the variable ${name} is not set; ${outcome}${this.#unreadableWords()}`
-      findings[isRefused ? 'problems' : 'warnings'].push({ ...at, why })
+      findings[this.ifMissing].push({ ...at, why })
     }
     for (const name of asked) {
       for (const unset of this.#unsetIn(name)) {
         const why = `the value of ${name} in .env uses the variable ${unset}, which is not set; for a dollar sign write $$ there, or single quotes`
-        findings.warnings.push({ ...at, why })
+        findings[this.ifMissing].push({ ...at, why })
       }
     }
     return result.text

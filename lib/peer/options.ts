@@ -164,7 +164,14 @@ const schema = v.strictObject({
     v.array(
       v.pipe(
         v.custom<RuntimeDriver>(isDriver, 'expected a RuntimeDriver: name, describe, prepare'),
-        v.check(hasKnownAbilities, `abilities: expected a list of ${driverAbilities.join(', ')}`),
+        v.rawCheck(({ dataset, addIssue }) => {
+          const { issues } = v.safeParse(
+            v.optional(v.array(v.picklist(driverAbilities))),
+            dataset.typed ? dataset.value.abilities : [],
+          )
+          if (issues)
+            addIssue({ message: `abilities: expected a list of ${driverAbilities.join(', ')}`, received: issues[0].received })
+        }),
       ),
     ),
   ),
@@ -284,10 +291,6 @@ function isDriver(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
   const { name, describe, prepare } = value as Partial<RuntimeDriver>
   return typeof name === 'string' && typeof describe === 'function' && typeof prepare === 'function'
-}
-
-function hasKnownAbilities(driver: RuntimeDriver): boolean {
-  return v.is(v.optional(v.array(v.picklist(driverAbilities))), driver?.abilities)
 }
 
 /**

@@ -84,7 +84,7 @@ t.test('a text sees only the variables that come with it', async (t) => {
     web('build: {dockerfile_inline: FROM app, args: [HOST_ONLY]}'),
     web('env_file: uses.env'),
   ]
-  const files = { 'uses.env': 'HOST_ONLY\nB=$HOST_ONLY' }
+  const files = { 'uses.env': 'HOST_ONLY\nB=$' + '{HOST_ONLY:-}' }
   for (const text of refused)
     t.match(await problemsOf(load(text)), [{ line: 3, why: /^the variable HOST_ONLY is not set/ }], text)
   for (const text of optional) t.notMatch(shown(await load(text, { files })), 'leak', text)
@@ -98,8 +98,12 @@ t.test('a text sees only the variables that come with it', async (t) => {
 
 t.test('an included file has no other .env than an enclosed one, and its problems name it', async (t) => {
   const files = { 'sub/more.yml': 'services:\n  db: {image: "db:$HOST_ONLY"}' }
-  for (const keys of ['', `, project_directory: ${dir}`, `, env_file: ${dir}/.env`])
+  for (const keys of ['', `, project_directory: ${dir}`])
     t.match(await problemsOf(load(`include: [{path: sub/more.yml${keys}}]`, { files })), [{ file: 'sub/more.yml', line: 2 }])
+  t.match(await problemsOf(load(`include: [{path: sub/more.yml, env_file: ${dir}/.env}]`, { files })), [
+    { file: 'compose.yaml', why: /.env cannot be read/ },
+    { file: 'sub/more.yml', line: 2 },
+  ])
   const { services } = await load('include: [sub/more.yml]', { files: { ...files, 'sub/.env': 'HOST_ONLY=2' } })
   t.equal(services[0]?.task.image, 'db:2')
   t.notMatch(shown(await load(web('env_file: [{path: app.env, required: false}]'))), 'leak')
@@ -115,7 +119,7 @@ t.test('a relative path on the nodes needs `dir`', async (t) => {
     t.match(await problemsOf(load(text)), [{ line: 3, why: /data is relative, .* pass `dir`/ }], text)
     t.match(shown(await load(text, { dir: '/srv/s' })), '"/srv/s/data"')
   }
-  t.match(await problemsOf(load(web('volumes: [~/data:/data]'))), [{ line: 3, why: /^~\/data is relative/ }])
+  t.match(await problemsOf(load(web('volumes: [~/data:/data]'))), [{ line: 3, why: /^~\/data starts at a home directory/ }])
   t.match((await load(web('volumes: [/data:/data]\n    working_dir: app'))).services, [
     { task: { mounts: [{ source: '/data' }], workingDir: '/app' } },
   ])
@@ -159,4 +163,25 @@ t.test('several texts are merged, and wrong options are refused', async (t) => {
   ]
   for (const more of wrong)
     await t.rejects(load(web('user: a'), more as never), { code: 'ERR_SKEIN_INVALID_OPTION' }, shown(more))
+})
+
+t.test('a text is refused if a file of variables, or a variable in such a file, is missing', async (t) => {
+  const files = { 'i.yaml': web(''), 'app.env': 'URL=postgres://u:$PW@db', '.env': 'URL=postgres://u:$PW@db' }
+  const cases = [
+    ['include: [{path: i.yaml, env_file: prod.env}]', /prod.env cannot be read/],
+    [web('env_file: app.env'), /^app.env:1: URL: the variable PW is not set/],
+    [web('command: $URL'), /uses the variable PW, which is not set/],
+    [web('volumes: ["~/data:/data"]'), /pass HOME in `env`/],
+  ] as const
+  for (const [text, why] of cases) t.match(await problemsOf(load(text, { files, dir: '/srv' })), [{ why }], text)
+})
+
+t.test('a bind mount of a file that came with the text is warned of', async (t) => {
+  const warningsOf = async (source: string) =>
+    (await load(web(`volumes: ["${source}:/a"]`), { files: { 'conf/nginx.conf': '' }, dir: '/srv' })).warnings.map(
+      ({ why }) => why,
+    )
+  for (const source of ['./conf', './conf/nginx.conf'])
+    t.match((await warningsOf(source)).join(), /from the node, not from `files`/)
+  t.notMatch((await warningsOf('./data')).join(), /`files`/)
 })
