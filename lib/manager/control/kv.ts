@@ -9,11 +9,9 @@ import type { Op } from '../../store/command.js'
 import type { Store } from '../../store/store.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { ownCopy, pageOf, presentKey } from './present.js'
-import { submissionOf, unnamed, type Writer } from './writer.js'
+import { submissionOf, type Writer } from './writer.js'
 
-export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
-  // Writes of keys make no events, so the log needs no name.
-  const submit: Writer['submit'] = (ops, context) => writer.submit(ops, unnamed(context))
+export function kvHandlers(store: Store, { submit }: Writer): Handlers<keyof typeof kvVerbs> {
   return {
     'kv.get': async ({ key }) => {
       const found = store.view().key(key)
@@ -31,7 +29,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     'kv.transaction': async ({ checks, writes }, context) =>
       await submit([...checks.map((check): Op => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
     'kv.increment': async (params, context) => {
-      const { result } = await store.submit([{ op: 'kv.increment', ...params }], submissionOf(unnamed(context)))
+      const { result } = await store.submit([{ op: 'kv.increment', ...params }], submissionOf(context))
       if (result !== undefined) return result
       throw invalidOption(
         'requestId',

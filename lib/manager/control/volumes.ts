@@ -18,7 +18,7 @@ import { reserveOps } from '../volumes/reserve.js'
 import { mayBeSame } from '../volumes/verdict.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import { unnamed, type Writer } from './writer.js'
+import type { Writer } from './writer.js'
 
 /** An engine that takes longer is left out of the list. */
 const listWithinMs = 5_000
@@ -60,7 +60,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
     },
     'volumes.admit': async (params, context) => {
       const { admission, ops } = await admitTask(world, params)
-      if (ops.length > 0) await submit(ops, unnamed(context, ''))
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       return admission
     },
   }

@@ -27,8 +27,3 @@ export function writerOf(store: Store): Writer {
 export function submissionOf({ principal, requestId, deadlineMs, signal }: CallContext) {
   return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal }
 }
-
-/** For a write whose events, if any, do not name the caller. */
-export function unnamed(context: CallContext, name?: ''): CallContext {
-  return { ...context, principal: { ...context.principal, name } }
-}
