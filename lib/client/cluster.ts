@@ -43,7 +43,7 @@ export function clusterOver(
     nodes: nodesOver(calls),
     networks: networksOver(calls),
     ...payloadsOver(calls),
-    ...imagesOver(caller),
+    ...imagesOver(calls),
     kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
     events: (o) => events(caller, clock, o),

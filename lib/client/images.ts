@@ -1,21 +1,19 @@
 /** The parts of `Cluster` for images, registries and volumes. */
 
 import { isSkeinError, SkeinError } from '../base/errors.js'
-import type { Call } from '../contract/call.js'
-import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import { refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
-import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
+import type { Params } from '../contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../contract/images.js'
 import { passwordCharsMax } from '../contract/images.js'
-import { readParams } from '../contract/read-params.js'
 import { dockerHub } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
+import type { Calls } from './calls.js'
 
-type Caller = <V extends Verb>(verb: V, params: Params<V>, o?: Call, own?: readonly string[]) => Promise<Result<V>>
+type Caller = Calls['call']
 
-export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
-  const call: Caller = async (verb, params, o, own) => await caller.call(verb, readParams(verb, params), headOf(verb, o, own))
+export function imagesOver({ call }: Calls): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
   return {
     images: {
       // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
@@ -26,7 +24,7 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
       async login(spec, o) {
         refuseUnknown('registries.login', spec, ['registry', 'username', 'password'])
         const { registry = dockerHub, username, password } = spec
-        // Checked here, because the schema's error would quote the value.
+        // The schema accepts an empty password, and its error has another code.
         if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
           throw invalid('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
         return await call('registries.login', { registry, username, password }, o)
@@ -37,17 +35,17 @@ export function imagesOver(caller: ControlCaller): Pick<Cluster, 'images' | 'reg
     volumes: {
       list: (o) => call('volumes.list', {}, o),
       get: (name, o) => call('volumes.get', { name }, o),
-      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, ['empty']),
+      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
       reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
-      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, ['force'])),
+      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
     },
   }
 }
 
 async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
-  const plain = () => call('images.pin', { spec }, o, ['onWarning'])
+  const plain = () => call('images.pin', { spec }, o, { own: ['onWarning'] })
   if (o?.onWarning === undefined) return await plain()
-  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, ['onWarning']).catch(
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, { own: ['onWarning'] }).catch(
     (error: unknown) => {
       if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
       throw error

@@ -1,5 +1,8 @@
 import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { silentLogger } from '../../lib/base/logger.js'
+import { systemClock } from '../../lib/base/system.js'
+import { callsOver } from '../../lib/client/calls.js'
 import { imagesOver } from '../../lib/client/images.js'
 import type { PlainCalls } from '../../lib/client/workflow.js'
 import { withWorkflows } from '../../lib/client/workflows.js'
@@ -14,6 +17,7 @@ import type { Service } from '../../lib/contract/service-state.js'
 import type { Status } from '../../lib/contract/status.js'
 import type { Task, Why } from '../../lib/contract/tasks.js'
 import type { Progress } from '../../lib/contract/watch.js'
+import { OptionWarnings } from '../../lib/model/option-warnings.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 
 /** What a fake cluster holds and what was asked of it. Every answer is made from `state`; tests change it freely. */
@@ -184,14 +188,20 @@ function plainCalls(state: FakeState): PlainCalls {
   return {
     why: needsPeers,
     // The fake has no registry, so every tag stays as it is.
-    ...imagesOver({
-      call: async (verb, params) => {
-        if (verb === 'images.pin' && 'spec' in params) return params.spec as never
-        if (verb === 'volumes.reserve') return null as never
-        throw new Error(`the fake cluster has no ${verb}`)
-      },
-      stream: () => lines() as never,
-    }),
+    ...imagesOver(
+      callsOver(
+        {
+          call: async (verb, params) => {
+            if (verb === 'images.pin' && 'spec' in params) return params.spec as never
+            if (verb === 'volumes.reserve') return null as never
+            throw new Error(`the fake cluster has no ${verb}`)
+          },
+          stream: () => lines() as never,
+        },
+        systemClock,
+        new OptionWarnings(silentLogger),
+      ),
+    ),
     async *backup({ passphrase }) {
       heard('backup', passphrase)
       yield* state.backup
