@@ -7,7 +7,7 @@ interface Common<Schema, Params, Result> {
   readonly params: Schema
   /** The answer, or one item of a stream. Write `returns<T>()`. */
   readonly result: Returns<Result>
-  /** Who may call it: see `accesses`. Some choices need a parameter, and do not compile without it. */
+  /** The roles that may call the verb: see `accesses`. Some choices need a parameter, and do not compile without it. */
   readonly access:
     | 'everybody'
     | 'operators'

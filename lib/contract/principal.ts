@@ -1,4 +1,4 @@
-/** Who makes a call, and who may. */
+/** The caller of a verb, and the roles that a verb may admit. */
 import type { LinkRole } from '../security/index.js'
 
 /** The authenticated caller. The gate determines it, and it travels with a call that a manager passes on. */

@@ -6,7 +6,7 @@ export interface Method {
   readonly scopes: Scopes
   /** Default `other`. */
   readonly lane?: CallLane | undefined
-  /** Who may be asked, apart from managers. Calls to managers carry secrets, roots and assignments. */
+  /** The peers that may receive the method, apart from managers. Calls to managers carry secrets, roots and assignments. */
   readonly alsoAsks?: 'workers' | 'anybody'
 }
 

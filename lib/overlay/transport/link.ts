@@ -21,7 +21,7 @@ export interface LinkHost {
   /** The final admission check, after authentication. A returned error refuses the link and is sent to the other end. */
   admit(identity: Identity, instance: string, version: number): SkeinError | undefined
   readonly handlers: RpcHandlers
-  /** Who may call what. Default: `contract/authorize`. */
+  /** Decides which role may call which method. Default: `contract/authorize`. */
   readonly authorize?: typeof authorize
   /** Which calls may be sent to which roles. Default: `contract/authorize`. */
   readonly refuseToAsk?: typeof refuseToAsk
