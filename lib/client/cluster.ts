@@ -15,6 +15,7 @@ import { follow } from './follow/follow.js'
 import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
 import { kvOver, type ProcessLease } from './kv/kv.js'
+import { namespacesOver } from './namespaces.js'
 import { networksOver } from './networks.js'
 import { nodesOver } from './nodes.js'
 import { payloadsOver } from './payloads.js'
@@ -31,7 +32,7 @@ export function clusterOver(
   clock: Clock,
   processLease?: ProcessLease,
   logger: Pick<Logger, 'warn'> = silentLogger,
-): Omit<Cluster, keyof Coordination> {
+): Omit<Cluster, keyof Coordination | 'namespace'> {
   const warnings = new OptionWarnings(logger)
   const calls = callsOver(caller, clock, warnings)
   const { call } = calls
@@ -41,6 +42,7 @@ export function clusterOver(
     jobs: jobsOver({ caller, clock, services }),
     tasks: tasksOver(calls),
     nodes: nodesOver(calls),
+    namespaces: namespacesOver(calls),
     networks: networksOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),

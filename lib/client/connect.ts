@@ -13,6 +13,7 @@ import { ClientLinks } from './connection/client-links.js'
 import { LinkCaller } from './connection/link-caller.js'
 import { ManagerChoice } from './connection/manager-choice.js'
 import { PutGatherer } from './connection/put-gatherer.js'
+import { NamespaceApis } from './namespace-apis.js'
 
 /**
  * Connects to a cluster without joining it, and fails over between the managers in the URL. The manager token grants operator
@@ -44,16 +45,12 @@ export async function connect(
   const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const caller = new CallQueue(new PutGatherer(linked, systemClock), systemClock)
   const self = { node: `client-${makeId(systemRandom)}` }
-  const coordinator = new Coordinator({
-    caller,
-    clock: systemClock,
-    random: systemRandom,
-    logger,
-    self: () => self,
-  })
+  const holder = { caller, clock: systemClock, random: systemRandom, logger, self: () => self }
+  const coordinator = new Coordinator(holder)
+  const namespaces = new NamespaceApis(holder)
   const stop = (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
-    return coordinator.stop().then(() => links.stop())
+    return Promise.all([coordinator.stop(), namespaces.stop()]).then(() => links.stop())
   }
   o.signal?.addEventListener('abort', stop, { once: true })
   try {
@@ -68,6 +65,7 @@ export async function connect(
     ...cluster,
     ...coordinator.api,
     ...replicationOver({ caller, clock: systemClock }, logger),
+    namespace: namespaces.get,
     stop,
     [Symbol.asyncDispose]: stop,
   }

@@ -12,7 +12,8 @@ import type { Services } from '../contract/services.js'
 import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
 
 /** The calls of `Cluster` that workflows are made of. A workflow has no other way to the managers. */
-export interface PlainCalls extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level'> {
+export interface PlainCalls
+  extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
   readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
 }
 

@@ -28,7 +28,7 @@ export function withWorkflows(
   cluster: PlainCalls,
   clock: Clock,
   logger: Pick<Logger, 'warn'> = silentLogger,
-): Omit<Cluster, keyof Coordination> {
+): Omit<Cluster, keyof Coordination | 'namespace'> {
   const world = { cluster, clock, logger }
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await cluster.services.get(service, withoutRequestId(o))

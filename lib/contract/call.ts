@@ -36,15 +36,21 @@ export interface WaitingCall extends Call {
   readonly wait?: boolean
 }
 
+/** Who calls, and where. */
+export interface StreamHead {
+  /** Set by the gate. A manager serves a call without it as a call of its own process. */
+  readonly principal?: Principal | undefined
+  /** A namespace's name, or `allNamespaces`. Default: the only namespace that the caller reaches, or else `default`. */
+  readonly namespace?: string | undefined
+}
+
 /** Metadata sent with a call's parameters. `requestId` makes a retried write apply exactly once. */
-export interface CallHead {
+export interface CallHead extends StreamHead {
   readonly requestId: string
   readonly deadlineMs: number
   readonly signal?: AbortSignal
   /** Asks that the call counts as this node's, even on a manager, whose calls otherwise count as an operator's. */
   readonly by?: string
-  /** Set by the gate. A manager serves a call without it as a call of its own process. */
-  readonly principal?: Principal | undefined
 }
 
 /**

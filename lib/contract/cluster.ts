@@ -16,6 +16,7 @@ import type { KV } from './kv.js'
 import type { Coordination } from './leases.js'
 import type { Level } from './level.js'
 import type { Replication } from './machines.js'
+import type { Namespaces } from './namespaces.js'
 import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
@@ -55,6 +56,16 @@ export interface Cluster extends Topics, Coordination {
   readonly registries: Registries
   /** The data of containers, and the nodes that hold it. */
   readonly volumes: Volumes
+  /** Creates namespaces, and sets what each may use. */
+  readonly namespaces: Namespaces
+  /**
+   * The same API, acting in another namespace. With `'*'`, lists, watches and events cover every namespace that the caller reaches.
+   * @example
+   * const shop = cluster.namespace('shop')
+   * await shop.services.create({ name: 'web', task: { image: 'nginx:1.27' } })
+   * @throws ERR_SKEIN_INVALID_OPTION for a malformed name. Calls fail with ERR_SKEIN_NOT_FOUND while the namespace does not exist.
+   */
+  namespace(name: string): Cluster & Replication
   /** The replicated key-value store. */
   readonly kv: KV
   /**

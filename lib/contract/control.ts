@@ -2,7 +2,7 @@
 import { SkeinError } from '../base/errors.js'
 import { authorityVerbs } from './authority.js'
 import { backupVerbs } from './backup.js'
-import type { CallHead } from './call.js'
+import type { CallHead, StreamHead } from './call.js'
 import type { Traits } from './define.js'
 import { eventVerbs } from './events.js'
 import { imageVerbs } from './images.js'
@@ -10,10 +10,10 @@ import { kvVerbs } from './kv.js'
 import { leaseVerbs } from './leases.js'
 import { logVerbs } from './logs.js'
 import { machineVerbs } from './machines.js'
+import { namespaceVerbs } from './namespaces.js'
 import { networkVerbs } from './networks.js'
 import { nodeVerbs } from './nodes.js'
 import { payloadVerbs } from './payloads.js'
-import type { Principal } from './principal.js'
 import { rolloutVerbs } from './rollouts.js'
 import { routeVerbs } from './routes.js'
 import { serviceVerbs } from './services.js'
@@ -32,6 +32,7 @@ export const verbs = {
   ...leaseVerbs,
   ...logVerbs,
   ...machineVerbs,
+  ...namespaceVerbs,
   ...networkVerbs,
   ...nodeVerbs,
   ...payloadVerbs,
@@ -74,12 +75,11 @@ export interface ControlCaller {
   /** Aborts when the peer or client that makes the calls stops. */
   readonly stopping?: AbortSignal
   call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
-  /** @param principal As in `CallHead`. */
   stream<V extends StreamVerb>(
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head?: StreamHead,
   ): AsyncIterable<Result<V>>
 }
 

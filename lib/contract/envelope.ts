@@ -1,8 +1,10 @@
 /** What surrounds a verb's parameters on a link. */
+
 import * as v from 'valibot'
 import { parseHostPort } from '../base/host-port.js'
+import { allNamespaces, defaultNamespace, namespaceForm } from '../model/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
-import { type CallHead, deadlineMsMax, requestIdCharsMax } from './call.js'
+import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
 import { traitsOf, type Verb } from './control.js'
 import type { Principal } from './principal.js'
 
@@ -13,23 +15,26 @@ const vouched = {
   who: v.optional(v.pipe(v.string(), v.maxLength(128))),
 }
 
+const namespace = v.optional(v.union([v.literal(allNamespaces), v.pipe(v.string(), v.regex(namespaceForm))]))
+
 export const callEnvelopeSchema = v.object({
   params: v.unknown(),
   requestId: v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax)),
   deadlineMs: v.pipe(v.number(), v.minValue(1), v.maxValue(deadlineMsMax)),
   /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   forwarded: v.boolean(),
+  namespace,
   ...vouched,
 })
 
-export const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()), ...vouched })
+export const streamEnvelopeSchema = v.object({ params: v.unknown(), forwarded: v.optional(v.boolean()), namespace, ...vouched })
 
 export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
 
 type Hop = 'direct' | 'forwarded'
 
 /** Earlier releases ignore the fields that end in `?`. See `wire/known-fields`. */
-export function callEnvelope(params: unknown, { requestId, deadlineMs, by, principal }: CallHead, hop: Hop): object {
+export function callEnvelope(params: unknown, { requestId, deadlineMs, by, principal, namespace }: CallHead, hop: Hop): object {
   const node = principal?.node ?? by
   return {
     params,
@@ -38,12 +43,29 @@ export function callEnvelope(params: unknown, { requestId, deadlineMs, by, princ
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
     ...marked(principal),
+    ...where(namespace),
   }
 }
 
-export function streamEnvelope(params: unknown, principal: Principal | undefined, hop: Hop): object {
+export function streamEnvelope(params: unknown, { principal, namespace }: StreamHead, hop: Hop): object {
   const node = principal?.node
-  return { params, forwarded: hop === 'forwarded', ...(node !== undefined && { 'by?': node }), ...marked(principal) }
+  return {
+    params,
+    forwarded: hop === 'forwarded',
+    ...(node !== undefined && { 'by?': node }),
+    ...marked(principal),
+    ...where(namespace),
+  }
+}
+
+/** An earlier release has only `default`. It may ignore a wish for that, and must refuse any other namespace. */
+function where(namespace: string | undefined): object | undefined {
+  if (namespace === undefined) return undefined
+  return isFoundInEveryRelease(namespace) ? { 'namespace?': namespace } : { namespace }
+}
+
+export function isFoundInEveryRelease(namespace: string): boolean {
+  return namespace === defaultNamespace || namespace === allNamespaces
 }
 
 function marked(principal: Principal | undefined): object | undefined {

@@ -6,6 +6,8 @@ export type Version = number
 export interface Meta {
   /** Chosen by the cluster. Unlike a name, it stays with this one object. */
   readonly id: string
+  /** The namespace of an object that belongs to one. Absent in `default`. */
+  readonly namespace?: string
   /** Changes with each write of the object. */
   readonly version: Version
   /** When the object was created. */

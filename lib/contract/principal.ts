@@ -1,4 +1,5 @@
 /** The caller of a verb, and the roles that a verb may admit. */
+import { defaultNamespace } from '../model/namespace.js'
 import type { LinkRole } from '../security/index.js'
 
 /** The authenticated caller. The gate determines it, and it travels with a call that a manager passes on. */
@@ -30,6 +31,11 @@ export const accesses = {
   /** A node's agent, for its own node. No client may call it. */
   agents: { manager: 'any', worker: 'own' },
 } as const satisfies Record<string, Scopes>
+
+/** The only namespace that the caller reaches. Undefined if it reaches all. */
+export function homeOf(principal: Principal): string | undefined {
+  return isOperator(principal) ? undefined : defaultNamespace
+}
 
 export function isOperator({ role }: Principal): boolean {
   return role === 'manager' || role === 'operator'

@@ -122,7 +122,7 @@ function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 
   if (routes === undefined) return {}
   const hostsByPem = new Map<string, readonly string[]>()
   for (const route of routes) {
-    const pem = pemOf(view, route, open)
+    const pem = pemOf(view, route, view.service(id)?.namespace, open)
     if (pem !== undefined) hostsByPem.set(pem, [...(hostsByPem.get(pem) ?? []), route.host])
   }
   return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })) }

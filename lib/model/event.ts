@@ -1,5 +1,7 @@
 /** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
 
+import type { InNamespace } from './namespace.js'
+
 export const eventKinds = [
   'service',
   'rollout',
@@ -11,10 +13,11 @@ export const eventKinds = [
   'network',
   'cluster',
   'job',
+  'namespace',
 ] as const
 export type EventKind = (typeof eventKinds)[number]
 
-export interface EventFacts {
+export interface EventFacts extends InNamespace {
   /** What sort of thing happened. */
   readonly kind: EventKind
   /** One word, such as `created`. docs/guides/events.md lists the actions of each kind. */

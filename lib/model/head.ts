@@ -1,5 +1,7 @@
 /** Fields shared by the records that users name: secrets, configs and networks. */
-export interface NamedHead {
+import type { InNamespace } from './namespace.js'
+
+export interface NamedHead extends InNamespace {
   readonly id: string
   /** Never changes. */
   readonly name: string

@@ -8,6 +8,7 @@ import { refuseContradictoryRollout } from './check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
 import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import { secretsOfRoutes } from './http-route.js'
+import { inNamespace } from './namespace.js'
 import { defaultNetwork, type NetworkRef } from './network.js'
 import type { FileAccess, PayloadKind, PayloadRef } from './payload.js'
 import { checkMode, jobRestart, resolveMode } from './resolve-mode.js'
@@ -49,9 +50,10 @@ export function markChecked(spec: ServiceSpec): ServiceSpec {
 export function resolveServiceSpec(
   value: unknown,
   idOf: IdFinder = (_kind, name) => name,
+  namespace?: string,
 ): { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec } {
   const spec = checkSpec(value)
-  const resolved = resolveRoutes(resolvePorts(fillDefaults(spec, idOf), spec.ports), spec.routes)
+  const resolved = resolveRoutes(resolvePorts(fillDefaults(spec, idOf, namespace), spec.ports), spec.routes)
   for (const name of secretsOfRoutes(spec.routes)) idOf('secret', name)
   refuseWithoutCommand(resolved)
   refuseLimitBelowReserve(resolved)
@@ -91,14 +93,14 @@ export function checkName(value: unknown, path = 'name'): string {
   return check(nameSchema, value, path)
 }
 
-function fillDefaults(spec: ServiceSpec, idOf: IdFinder): ResolvedServiceSpec {
+function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | undefined): ResolvedServiceSpec {
   const { name, labels, task, mode, placement = {}, restart = {} } = withDefaults(specFields, spec)
   return {
     // Readers take every other field from the spec as the user gave it.
     ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedAsGiven.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
-    task: findTask(task, idOf),
+    task: { ...findTask(task, idOf), ...inNamespace(namespace) },
     mode: resolveMode(mode),
     placement: withDefaults(specFields.placement.fields, placement),
     restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
@@ -148,7 +150,7 @@ function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFin
 }
 
 function networkRefs(names: readonly string[], idOf: IdFinder): readonly NetworkRef[] {
-  if (names.length === 0) return [{ id: defaultNetwork.id, name: defaultNetwork.name }]
+  if (names.length === 0) return [{ id: idOf('network', defaultNetwork.name), name: defaultNetwork.name }]
   return names.map((name, index) => {
     if (names.indexOf(name) < index) throw invalid(`task.networks[${index}]`, 'is named twice; name it once', name)
     return { id: idOf('network', name), name }

@@ -8,6 +8,7 @@ import type { LocalImage } from './image.js'
 import type { RunRecord, SkippedTimes } from './job-run.js'
 import type { ResolvedMode, ServiceMode } from './mode.js'
 import type { Mount } from './mount.js'
+import type { InNamespace } from './namespace.js'
 import type { NetworkRef } from './network.js'
 import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
@@ -167,6 +168,8 @@ export interface ResolvedServiceSpec {
 /** A task template as a driver gets it. Fields that are not listed here are those of the template. */
 export interface ResolvedTask
   extends Omit<TaskTemplate, 'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'configs' | 'networks'> {
+  /** The service's namespace. Absent in `default`. */
+  readonly namespace?: string
   readonly driver: string
   /** One for each port of the service, in the same order. */
   readonly ports?: readonly TaskPort[]
@@ -188,7 +191,7 @@ export interface ResolvedTask
 }
 
 /** The replicated record of a service. */
-export interface Service {
+export interface Service extends InNamespace {
   readonly id: string
   /** The spec as the user gave it, without defaults. */
   readonly spec: ServiceSpec

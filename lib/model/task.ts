@@ -4,6 +4,8 @@
  * Source: Docker Swarm's task model.
  */
 
+import type { InNamespace } from './namespace.js'
+
 /** A task may only move to a state later in this list. */
 export const taskStates = [
   'new',
@@ -45,7 +47,7 @@ export function isTerminal(state: TaskState): boolean {
 }
 
 /** The replicated record of one attempt. Small on purpose: the spec is stored once, under (service, specVersion). */
-export interface Task {
+export interface Task extends InNamespace {
   /** A sequential number from the store. Log entries refer to the task by this handle. */
   readonly handle: number
   /** Service id. */

@@ -33,7 +33,7 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
   const gates = dependsOn.map(resolveDependency).map((dependency) => {
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
-    const isLost = gate.state === 'failed' || view.serviceByName(dependency.service) === undefined
+    const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
     return isLost && !dependency.required ? open : gate
   })
   return (
@@ -52,7 +52,7 @@ function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boo
 }
 
 function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): Gate {
-  const other = view.serviceByName(name)
+  const other = view.serviceByName(name, waiting.namespace)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
   const run = runOf(view, other)
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }

@@ -3,7 +3,7 @@ import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { Rounds } from '../base/rounds.js'
 import { isInconclusive } from '../client/connection/link-caller.js'
-import type { CallHead } from '../contract/call.js'
+import type { CallHead, StreamHead } from '../contract/call.js'
 import {
   type ControlCaller,
   type Params,
@@ -14,7 +14,6 @@ import {
   type Verb,
 } from '../contract/control.js'
 import type { Cursor } from '../contract/define.js'
-import type { Principal } from '../contract/principal.js'
 
 /** How often a watch checks whether it should switch between the local manager and a remote manager. */
 const lookEveryMs = 1_000
@@ -44,7 +43,7 @@ export interface OwnCallerWorld {
 export function inNameOf(node: () => string, caller: ControlCaller): ControlCaller {
   return {
     call: (verb, params, head) => caller.call(verb, params, { ...head, by: node() }),
-    stream: (verb, params, signal) => caller.stream(verb, params, signal),
+    stream: (...request) => caller.stream(...request),
   }
 }
 
@@ -92,11 +91,11 @@ export class OwnCaller implements ControlCaller {
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head?: StreamHead,
   ): AsyncGenerator<Result<V>> {
     const traits = traitsOf(verb)
     const cursor = traits.cursor?.(params)
-    const open: Open = (source, over) => source.stream(verb, (cursor?.request() ?? params) as Params<V>, over, principal)
+    const open: Open = (source, over) => source.stream(verb, (cursor?.request() ?? params) as Params<V>, over, head)
     const fromAny = traits.servedBy === 'manager' && cursor !== undefined
     if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<Result<V>>
     else

@@ -7,6 +7,7 @@ import { CallQueue } from '../client/connection/call-queue.js'
 import { LinkCaller } from '../client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../client/connection/manager-choice.js'
 import { PutGatherer } from '../client/connection/put-gatherer.js'
+import { type ApiWorld, NamespaceApis } from '../client/namespace-apis.js'
 import type { Call } from '../contract/call.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller } from '../contract/control.js'
@@ -100,6 +101,7 @@ class RunningPeer implements Peer {
   )
   readonly #api: ReturnType<typeof clusterOver>
   readonly #coordinator: Coordinator
+  readonly #namespaces: NamespaceApis
   readonly #replication: Replication
   /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#api` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
@@ -124,7 +126,7 @@ class RunningPeer implements Peer {
     this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const caller = new CallQueue(new PutGatherer(this.#caller, clock), clock)
-    this.#coordinator = new Coordinator({
+    const holder: ApiWorld = {
       caller,
       clock,
       random,
@@ -133,7 +135,9 @@ class RunningPeer implements Peer {
       mayLead: () => this.#state.usableManager !== undefined,
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
-    })
+    }
+    this.#coordinator = new Coordinator(holder)
+    this.#namespaces = new NamespaceApis(holder)
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
     this.#replication = replicationOver({ caller, clock, own: this.#state.machines }, options.logger)
     this.#nodesAsSelf = clusterOver(
@@ -238,6 +242,12 @@ class RunningPeer implements Peer {
   }
   get volumes() {
     return this.#api.volumes
+  }
+  get namespaces() {
+    return this.#api.namespaces
+  }
+  get namespace() {
+    return this.#namespaces.get
   }
   get networks() {
     return this.#api.networks
@@ -521,7 +531,7 @@ class RunningPeer implements Peer {
     }
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
-    await this.#coordinator.stop(deserted)
+    await Promise.all([this.#coordinator.stop(deserted), this.#namespaces.stop(deserted)])
     if (failure === undefined) await this.#state.usableManager?.machines.close(deserted)
     this.#state.agent?.announceStop()
     if (failure === undefined && this.#coordinator.hasLeaderWork)

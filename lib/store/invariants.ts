@@ -37,18 +37,20 @@ function* findings(tables: Tables): Generator<string | undefined> {
   let byNode = 0
   let previous: Task | undefined
   for (const service of tables.services()) {
-    if (tables.serviceByName(service.spec.name) !== service) yield `service ${service.id}: its name does not lead to it`
+    if (tables.serviceByName(service.spec.name, service.namespace) !== service)
+      yield `service ${service.id}: its name does not lead to it`
     if (tables.spec(service.id, service.specVersion) === undefined) yield `service ${service.id}: its spec is gone`
     for (const { specVersion } of service.kept ?? [])
       if (tables.spec(service.id, specVersion)?.source === undefined)
         yield `service ${service.id}: version ${specVersion} is gone`
   }
   for (const secret of tables.secrets())
-    if (tables.secretByName(secret.name) !== secret) yield `secret ${secret.id}: its name does not lead to it`
+    if (tables.secretByName(secret.name, secret.namespace) !== secret) yield `secret ${secret.id}: its name does not lead to it`
   for (const config of tables.configs())
-    if (tables.configByName(config.name) !== config) yield `config ${config.id}: its name does not lead to it`
+    if (tables.configByName(config.name, config.namespace) !== config) yield `config ${config.id}: its name does not lead to it`
   for (const network of tables.networks())
-    if (tables.networkByName(network.name) !== network) yield `network ${network.id}: its name does not lead to it`
+    if (tables.networkByName(network.name, network.namespace) !== network)
+      yield `network ${network.id}: its name does not lead to it`
   yield* ownHostFindings(tables)
   const nodes = new Set<string>()
   let running = 0

@@ -1,9 +1,16 @@
+import { defaultNamespace, type InNamespace, namespaceOf } from '../model/namespace.js'
 import { SortedTable } from './sorted-table.js'
 
-/** Records sorted by id, with an index on their unique names. Pure. */
-export class NamedTable<T> {
+/** The records of one namespace. */
+interface Part<T> {
+  readonly items: SortedTable<T>
+  readonly idByName: Map<string, string>
+}
+
+/** Records sorted by id, with an index on their names, which are unique within a namespace. Pure. */
+export class NamedTable<T extends object> {
   readonly #items = new SortedTable<T>()
-  readonly #idByName = new Map<string, string>()
+  readonly #parts = new Map<string, Part<T>>()
   readonly #nameOf: (item: T) => string
 
   constructor(nameOf: (item: T) => string) {
@@ -18,13 +25,22 @@ export class NamedTable<T> {
     return this.#items.get(id)
   }
 
-  byName(name: string): T | undefined {
-    const id = this.#idByName.get(name)
+  byName(name: string, namespace = defaultNamespace): T | undefined {
+    const id = this.#parts.get(namespace)?.idByName.get(name)
     return id === undefined ? undefined : this.#items.get(id)
   }
 
+  /** The records of all namespaces. */
   values(): Iterable<T> {
     return this.#items.values()
+  }
+
+  valuesIn(namespace: string): Iterable<T> {
+    return this.#parts.get(namespace)?.items.values() ?? []
+  }
+
+  sizeIn(namespace: string): number {
+    return this.#parts.get(namespace)?.items.size ?? 0
   }
 
   rows<Kind>(kind: Kind) {
@@ -33,16 +49,28 @@ export class NamedTable<T> {
 
   /** Undefined deletes the record. */
   put(id: string, item: T | undefined): void {
-    this.#forgetName(id)
-    if (item !== undefined) this.#idByName.set(this.#nameOf(item), id)
+    const was = this.#items.get(id)
+    if (was !== undefined) this.#leave(id, was, item)
+    if (item !== undefined) this.#enter(id, item)
     this.#items.put(id, item)
   }
 
-  #forgetName(id: string): void {
-    const was = this.#items.get(id)
-    if (was === undefined) return
-    const name = this.#nameOf(was)
+  #enter(id: string, item: T): void {
+    const namespace = namespaceOf(item as InNamespace)
+    const part = this.#parts.get(namespace) ?? { items: new SortedTable<T>(), idByName: new Map<string, string>() }
+    part.idByName.set(this.#nameOf(item), id)
+    part.items.put(id, item)
+    this.#parts.set(namespace, part)
+  }
+
+  /** A record never changes its namespace. */
+  #leave(id: string, was: T, next: T | undefined): void {
+    const [namespace, name] = [namespaceOf(was as InNamespace), this.#nameOf(was)]
+    const { items, idByName } = this.#parts.get(namespace) as Part<T>
     // A command may write its rows in any order, so another record may already have taken this name.
-    if (this.#idByName.get(name) === id) this.#idByName.delete(name)
+    if (idByName.get(name) === id) idByName.delete(name)
+    if (next !== undefined) return
+    items.put(id, undefined)
+    if (items.size === 0) this.#parts.delete(namespace)
   }
 }

@@ -1,4 +1,5 @@
 /** Resolves a user's reference (a name, an id or an id prefix) to an object. Pure. */
+
 import { SkeinError } from '../base/errors.js'
 import type { Config } from '../model/config.js'
 import { secretsOfRoutes } from '../model/http-route.js'
@@ -10,6 +11,7 @@ import type { Service } from '../model/service.js'
 import { type Task, taskId } from '../model/task.js'
 import { steadyTaskOf } from './nouns/task/census.js'
 import type { View } from './view.js'
+import type { NamespaceView } from './within.js'
 
 /** The shortest id prefix accepted. A shorter prefix could match another id by chance. */
 export const idBeginningMin = 6
@@ -18,7 +20,7 @@ const isLikeId = new RegExp(`^[0-9a-z]{${idBeginningMin},12}$`)
 const candidatesMax = 10
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS with the candidates */
-export function findNode(view: View, ref: string): Node {
+export function findNode(view: Pick<View, 'node' | 'nodeByName' | 'nodes'>, ref: string): Node {
   const exact = view.node(ref)
   if (exact !== undefined) return exact
   const named = view.nodeByName(ref)
@@ -29,19 +31,19 @@ export function findNode(view: View, ref: string): Node {
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function findService(view: View, ref: string): Service {
+export function findService(view: NamespaceView, ref: string): Service {
   const exact = view.service(ref) ?? view.serviceByName(ref)
   return exact ?? onlyOne('service', ref, startingWith(view.services(), ref, idOf), idOf)
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function findSecret(view: View, ref: string): Secret {
+export function findSecret(view: NamespaceView, ref: string): Secret {
   const exact = view.secret(ref) ?? view.secretByName(ref)
   return exact ?? onlyOne('secret', ref, startingWith(view.secrets(), ref, idOf), idOf)
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function findConfig(view: View, ref: string): Config {
+export function findConfig(view: NamespaceView, ref: string): Config {
   const exact = view.config(ref) ?? view.configByName(ref)
   return exact ?? onlyOne('config', ref, startingWith(view.configs(), ref, idOf), idOf)
 }
@@ -51,12 +53,13 @@ export function servicesUsing(view: View, kind: PayloadKind | 'network', id: str
   return [...view.services()].filter(
     (service) =>
       view.spec(service.id, service.specVersion)?.task[`${kind}s`].some((used) => used.id === id) ||
-      (kind === 'secret' && secretsOfRoutes(service.spec.routes).some((name) => view.secretByName(name)?.id === id)),
+      (kind === 'secret' &&
+        secretsOfRoutes(service.spec.routes).some((name) => view.secretByName(name, service.namespace)?.id === id)),
   )
 }
 
 /** By id, name or unique id prefix. @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-export function findNetwork(view: View, ref: string): Network {
+export function findNetwork(view: NamespaceView, ref: string): Network {
   const exact = view.network(ref) ?? view.networkByName(ref)
   return exact ?? onlyOne('network', ref, startingWith(view.networks(), ref, idOf), idOf)
 }
@@ -65,13 +68,13 @@ export function findNetwork(view: View, ref: string): Network {
  * By id, by `service.slot` (the newest attempt there; the service by name or id), or by unique id prefix.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
  */
-export function findTask(view: View, ref: string): Task {
+export function findTask(view: NamespaceView, ref: string): Task {
   const exact = view.taskById(ref) ?? taskByName(view, ref)
   return exact ?? onlyOne('task', ref, startingWith(view.tasks(), ref, taskId), taskId)
 }
 
 /** The newest attempt in a slot. A task that runs on goes before a successor that a rollback has abandoned. */
-export function newestTask(view: View, service: string, slot: number): Task | undefined {
+export function newestTask(view: NamespaceView, service: string, slot: number): Task | undefined {
   const tasks = [...view.tasksOfSlot(service, slot)]
   return steadyTaskOf(tasks) ?? tasks.at(-1)
 }
@@ -87,7 +90,7 @@ export function managersOf(view: View): readonly Node[] {
   return [...view.nodes()].filter((node) => node.role === 'manager')
 }
 
-function taskByName(view: View, ref: string): Task | undefined {
+function taskByName(view: NamespaceView, ref: string): Task | undefined {
   const parts = /^(.+)\.(\d{1,9})$/.exec(ref)
   if (parts === null) return undefined
   const service = view.serviceByName(parts[1] as string) ?? view.service(parts[1] as string)

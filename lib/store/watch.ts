@@ -1,8 +1,10 @@
 /** Delivers changes to watchers. A watch can resume from a version, has a bounded queue, and sends periodic keep-alive marks. */
+
 import { BoundedQueue } from '../base/bounded-queue.js'
 import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { Rounds } from '../base/rounds.js'
+import { type Sight, sees } from '../model/namespace.js'
 import type { Change, ChangeKind, StoreChange } from './changes.js'
 
 export type { StoreChange } from './changes.js'
@@ -12,6 +14,8 @@ export interface WatchOptions {
   readonly kinds?: readonly ChangeKind[]
   /** Leaves out the changes of keys that do not start with this text. */
   readonly prefix?: string | undefined
+  /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. */
+  readonly sight?: Sight
   /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
   readonly signal?: AbortSignal
@@ -81,8 +85,8 @@ export class Watchers {
   }
 
   /** Ends when the signal fires or the store closes. May be iterated once. */
-  watch({ kinds, prefix = '', since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
-    return this.#follow(new Watcher(kinds, prefix, since), since, signal)
+  watch({ kinds, prefix = '', sight, since = this.#version, signal }: WatchOptions = {}): AsyncIterable<StoreChange> {
+    return this.#follow(new Watcher(kinds, prefix, sight, since), since, signal)
   }
 
   close(): void {
@@ -119,6 +123,7 @@ export class Watchers {
 class Watcher {
   readonly #kinds: ReadonlySet<ChangeKind> | undefined
   readonly #prefix: string
+  readonly #sight: Sight | undefined
   /** The version that the reader claims to have. It may come from a replica that is ahead of this replica. */
   #since: number
   readonly #queue = new BoundedQueue<Change>(queuedMax, 'refuse')
@@ -127,7 +132,8 @@ class Watcher {
   #owed = true
   #waiting: Deferred<void> | undefined
 
-  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, since: number) {
+  constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, sight: Sight | undefined, since: number) {
+    this.#sight = sight
     this.#prefix = prefix
     this.#kinds = kinds && new Set(kinds)
     this.#since = since
@@ -138,11 +144,17 @@ class Watcher {
     for (const change of changes) {
       if (this.#lost) return
       if (change.version <= this.#since || this.#kinds?.has(change.kind) === false) continue
-      if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) continue
+      if (!this.#wants(change)) continue
       this.#queuedBytes += valueBytes(change)
       if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
       this.wake()
     }
+  }
+
+  #wants(change: Change): boolean {
+    if (change.kind === 'node' || change.kind === 'cluster') return true
+    if (change.kind === 'kv') return (change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)
+    return this.#sight === undefined || sees(this.#sight, change.type === 'set' ? change.object : change.was)
   }
 
   lose(): void {

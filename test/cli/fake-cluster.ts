@@ -159,6 +159,7 @@ function needsPeers(): never {
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   return {
     ...withWorkflows(plainCalls(state), clock),
+    namespace: needsPeers,
     locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
     duties: { list: needsPeers },
     singleton: needsPeers,
@@ -187,6 +188,7 @@ function plainCalls(state: FakeState): PlainCalls {
   }
   return {
     why: needsPeers,
+    namespaces: { create: needsPeers, get: needsPeers, list: needsPeers, update: needsPeers, remove: needsPeers },
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver(
       callsOver(

@@ -30,7 +30,7 @@ async function manager(faults: Record<string, Error> = {}) {
   const call = async (verb: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
     sent.push(verb)
     if (verb in faults) throw faults[verb]
-    return await verbs[verb](readParams(verb, params), { ...head, principal: { role: 'app' } })
+    return await verbs[verb](readParams(verb, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
   const kv = kvOver(
     new PutGatherer({ call } as unknown as ControlCaller, clock),

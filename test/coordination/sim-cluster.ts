@@ -197,6 +197,7 @@ export class SimProcess {
     const arrive = async (): Promise<void> => {
       const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, {
         ...head,
+        namespace: 'default',
         principal: { role: 'worker', node: head.by },
       })
       await Promise.allSettled([answer])

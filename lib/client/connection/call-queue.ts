@@ -25,7 +25,7 @@ export class CallQueue implements ControlCaller {
   constructor(caller: ControlCaller, clock: Clock) {
     this.#caller = caller
     this.#clock = clock
-    this.stream = (verb, params, signal) => caller.stream(verb, params, signal)
+    this.stream = (...request) => caller.stream(...request)
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 

@@ -6,7 +6,7 @@ import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../base/retry.js'
 import { methodOf } from '../../contract/authorize.js'
-import type { CallHead } from '../../contract/call.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
 import { busyPauseMs } from '../../contract/call.js'
 import {
   type ControlCaller,
@@ -17,8 +17,8 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../contract/control.js'
-import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope.js'
-import type { Principal } from '../../contract/principal.js'
+import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../contract/envelope.js'
+import { namespacesLevel } from '../../model/namespace.js'
 import type { Link } from '../../overlay/transport/index.js'
 
 /** Chooses the manager that receives calls. */
@@ -76,6 +76,7 @@ export class LinkCaller implements ControlCaller {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
+      refuseOldPeer(link, head)
       const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
@@ -157,7 +158,7 @@ export class LinkCaller implements ControlCaller {
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head: StreamHead = {},
   ): AsyncGenerator<Result<V>> {
     const cursor = traitsOf(verb).cursor?.(params)
     const goesOn = cursor !== undefined
@@ -166,7 +167,8 @@ export class LinkCaller implements ControlCaller {
       let link: Link | undefined
       try {
         link = await this.#world.choice.link(10_000, signal)
-        const envelope = streamEnvelope(cursor?.request() ?? params, principal, 'direct')
+        refuseOldPeer(link, head)
+        const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
         for await (const item of link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })) {
           attempt = 0
           if (cursor?.isNew(item) ?? true) yield item as Result<V>
@@ -181,6 +183,13 @@ export class LinkCaller implements ControlCaller {
       }
     }
   }
+}
+
+/** Release 0.1.0 would ignore the namespace, and act in `default`. */
+function refuseOldPeer({ version }: Link, { namespace }: StreamHead): void {
+  if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
+  const words = `namespace ${namespace}: this needs level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
 }
 
 /** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import type { CallHead } from '../../contract/call.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
 import {
   type ControlCaller,
   type Params,
@@ -24,6 +24,9 @@ const askEveryMs = 60_000
 /** The request id, the key and the value. */
 type GatheredPut = Params<'kv.puts'>['puts'][number]
 
+/** What the puts of one group have in common. */
+type SharedHead = Pick<CallHead, 'deadlineMs' | 'namespace'>
+
 interface Waiting {
   readonly put: GatheredPut
   readonly version: Deferred<unknown>
@@ -37,7 +40,7 @@ export class PutGatherer implements ControlCaller {
   readonly #caller: ControlCaller
   readonly #clock: Pick<Clock, 'now'>
   /** The puts that followed the first one. Undefined while no put was made in this moment. */
-  #group: { readonly deadlineMs: number; readonly puts: Waiting[] } | undefined
+  #group: { readonly head: SharedHead; readonly puts: Waiting[] } | undefined
   #underWay = 0
   #isKnown = false
   #askedMs = Number.NEGATIVE_INFINITY
@@ -52,27 +55,32 @@ export class PutGatherer implements ControlCaller {
   call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const traits = traitsOf(verb)
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
-    if (put !== undefined && this.#group?.deadlineMs === head.deadlineMs) {
+    if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
       if (this.#isKnown && this.#underWay < underWayMax) return this.#add(put) as Promise<Result<V>>
       this.#askIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
-      this.#group = { deadlineMs: head.deadlineMs, puts: [] }
+      this.#group = { head, puts: [] }
       void Promise.resolve().then(() => this.#flush())
     }
     return this.#caller.call(verb, params, head)
   }
 
-  stream<V extends StreamVerb>(verb: V, params: Params<V>, signal: AbortSignal | undefined): AsyncIterable<Result<V>> {
-    return this.#caller.stream(verb, params, signal)
+  stream<V extends StreamVerb>(
+    verb: V,
+    params: Params<V>,
+    signal: AbortSignal | undefined,
+    head?: StreamHead,
+  ): AsyncIterable<Result<V>> {
+    return this.#caller.stream(verb, params, signal, head)
   }
 
   /** An empty group finds an earlier release. Later calls would overtake real puts that had to be sent again. */
-  #askIfDue({ requestId, deadlineMs }: CallHead): void {
+  #askIfDue(head: CallHead): void {
     if (this.#isKnown || this.#clock.now() < this.#askedMs + askEveryMs) return
     this.#askedMs = this.#clock.now()
-    this.#caller.call('kv.puts', { puts: [] }, { requestId, deadlineMs }).then(
+    this.#caller.call('kv.puts', { puts: [] }, head).then(
       () => (this.#isKnown = true),
       () => undefined, // puts go on travelling alone
     )
@@ -87,18 +95,18 @@ export class PutGatherer implements ControlCaller {
 
   #flush(): void {
     if (this.#group === undefined) return
-    const { puts, deadlineMs } = this.#group
+    const { puts, head } = this.#group
     this.#group = undefined
-    if (puts.length > 1) void this.#sendTogether(puts, deadlineMs)
-    else for (const { put, version } of puts) this.#sendAlone(put, deadlineMs).then(version.resolve, version.reject)
+    if (puts.length > 1) void this.#sendTogether(puts, head)
+    else for (const { put, version } of puts) this.#sendAlone(put, head).then(version.resolve, version.reject)
   }
 
   /** Never rejects. */
-  async #sendTogether(puts: readonly Waiting[], deadlineMs: number): Promise<void> {
-    const endMs = this.#clock.now() + deadlineMs
+  async #sendTogether(puts: readonly Waiting[], shared: SharedHead): Promise<void> {
+    const endMs = this.#clock.now() + shared.deadlineMs
     this.#underWay += puts.length
     try {
-      const head = { requestId: (puts[0] as Waiting).put[0], deadlineMs }
+      const head = { ...shared, requestId: (puts[0] as Waiting).put[0] }
       const answers = await this.#caller.call('kv.puts', { puts: puts.map(({ put }) => put) }, head)
       puts.forEach(({ version }, at) => {
         const answer = answers[at]
@@ -106,25 +114,26 @@ export class PutGatherer implements ControlCaller {
         else version.resolve(answer)
       })
     } catch (error) {
-      for (const { put, version } of puts) this.#recover(put, error, endMs).then(version.resolve, version.reject)
+      const rest = { ...shared, deadlineMs: Math.max(1, endMs - this.#clock.now()) }
+      for (const { put, version } of puts) this.#recover(put, error, rest).then(version.resolve, version.reject)
     } finally {
       this.#underWay -= puts.length
     }
   }
 
   /** The outcome of one put whose group failed. */
-  async #recover(put: GatheredPut, error: unknown, endMs: number): Promise<unknown> {
+  async #recover(put: GatheredPut, error: unknown, head: SharedHead): Promise<unknown> {
     if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) throw unknownOutcome('kv.put', put[0], error)
     if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
     // A manager of an earlier release has taken over. Its predecessor may have written the group.
     this.#isKnown = false
-    return await this.#sendAlone(put, Math.max(1, endMs - this.#clock.now())).catch((later: unknown) => {
+    return await this.#sendAlone(put, head).catch((later: unknown) => {
       throw isInconclusive(later) ? unknownOutcome('kv.put', put[0], later) : later
     })
   }
 
-  #sendAlone([requestId, key, value]: GatheredPut, deadlineMs: number): Promise<unknown> {
-    return this.#caller.call('kv.put', { key, value }, { requestId, deadlineMs })
+  #sendAlone([requestId, key, value]: GatheredPut, head: SharedHead): Promise<unknown> {
+    return this.#caller.call('kv.put', { key, value }, { ...head, requestId })
   }
 }
 

@@ -11,6 +11,7 @@ import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../contract/watch.js'
 import { pullingWords } from '../../model/image.js'
+import { allNamespaces } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { waitsForData } from '../../model/volume.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
@@ -60,7 +61,8 @@ export async function* follow(
   const stop = new AbortController()
   const limits = { timeoutMs, monitorMs }
   let open = goals.map((goal) => new GoalTracker(caller, clock, goal, limits, stop.signal))
-  const feed = new ChangeFeed(caller.stream('watch', { kinds: ['task', 'service', 'node'] }, stop.signal), (change) => {
+  const head = goals.some(({ type }) => type === 'drained') ? { namespace: allNamespaces } : {}
+  const feed = new ChangeFeed(caller.stream('watch', { kinds: ['task', 'service', 'node'] }, stop.signal, head), (change) => {
     for (const tracker of open) tracker.onChange(change)
   })
   const onAbort = (): void => {
@@ -276,7 +278,10 @@ class GoalTracker {
   async #readNode(ref: string): Promise<Look> {
     const node = await this.#caller.call('nodes.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = node.id
-    const { items, stale } = await readTasks(this.#caller, { node: node.id }, this.#head)
+    const { items, stale } = await readTasks(this.#caller, { node: node.id }, () => ({
+      ...this.#head(),
+      namespace: allNamespaces,
+    }))
     // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
     const tasks = node.state === 'down' ? items.map((task) => ({ ...task, away: true })) : items
     const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`

@@ -3,7 +3,7 @@ import { Cancellers } from '../../base/cancellers.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
-import type { CallHead } from '../../contract/call.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
 import { busyPauseMs } from '../../contract/call.js'
 import type { AnyVerb } from '../../contract/control.js'
 import {
@@ -15,11 +15,13 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../contract/control.js'
-import type { Principal } from '../../contract/principal.js'
 import type { Status } from '../../contract/status.js'
+import { defaultNamespace, type Sight } from '../../model/namespace.js'
+import { findNamespace } from '../../store/nouns/namespace/queries.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { handlerTable } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
+import { requestIdIn, sightOf } from './sight.js'
 import { whileLed } from './while-led.js'
 import type { ControlWorld } from './world.js'
 
@@ -149,7 +151,27 @@ export class ControlServer implements ControlCaller {
 
   #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const handler = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
-    return handler(params, { ...head, principal: head.principal ?? { role: 'manager', node: head.by } })
+    const principal = head.principal ?? { role: 'manager', node: head.by }
+    const sight = sightOf(principal, head.namespace, verb)
+    const context = { ...head, ...sight, principal, requestId: requestIdIn(sight.namespace, head.requestId) }
+    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handler(params, context)
+    return this.#handleInNamespace(verb, head, sight, () => handler(params, context))
+  }
+
+  async #handleInNamespace<T>(verb: Verb, head: CallHead, { namespace }: Sight, handle: () => Promise<T>): Promise<T> {
+    if (this.#world.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
+    try {
+      return await handle()
+    } catch (error) {
+      // The handler knows the request under another id than its caller.
+      throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(verb, head.requestId, error) : error
+    }
+  }
+
+  /** This manager's tables may lack a namespace that was just created. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+  async #awaitNamespace(namespace: string): Promise<void> {
+    await this.#world.linearizable(this.#world.leaderWaitMs)
+    findNamespace(this.#world.store.view(), namespace)
   }
 
   /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
@@ -162,12 +184,12 @@ export class ControlServer implements ControlCaller {
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head: StreamHead = {},
   ): AsyncIterable<Result<V>> {
     const { leading, leaderNode, node } = this.#world
     const leader = traitsOf(verb).servedBy === 'leader' && !leading() ? leaderNode() : undefined
-    if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, principal)
-    return this.#world.forwardStream(leader, verb, params, signal, principal)
+    if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, head)
+    return this.#world.forwardStream(leader, verb, params, signal, head)
   }
 
   /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
@@ -175,21 +197,26 @@ export class ControlServer implements ControlCaller {
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head: StreamHead = {},
   ): AsyncIterable<Result<V>> {
     const { servedBy, cursor } = traitsOf(verb)
-    if (servedBy === 'leader' || cursor === undefined) return this.stream(verb, params, signal, principal)
-    return whileLed(this.#absence, signal, (led) => this.carryOutStream(verb, params, led, principal))
+    if (servedBy === 'leader' || cursor === undefined) return this.stream(verb, params, signal, head)
+    return whileLed(this.#absence, signal, (led) => this.carryOutStream(verb, params, led, head))
   }
 
-  carryOutStream<V extends StreamVerb>(
+  async *carryOutStream<V extends StreamVerb>(
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal?: Principal,
+    head: StreamHead = {},
   ): AsyncIterable<Result<V>> {
     const handler = this.#handlers[verb] as (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
-    return handler(params, { signal, principal: principal ?? { role: 'manager' } })
+    const { principal = { role: 'manager' } } = head
+    const sight = sightOf(principal, head.namespace, verb)
+    const { namespace } = sight
+    if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
+      await this.#awaitNamespace(namespace)
+    yield* handler(params, { ...sight, signal, principal })
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */

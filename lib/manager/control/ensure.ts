@@ -6,6 +6,7 @@ import { retry } from '../../base/retry.js'
 import type { Params } from '../../contract/control.js'
 import type { Service } from '../../contract/service-state.js'
 import { planEnsure } from '../../model/ensure.js'
+import { inNamespace } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
@@ -28,9 +29,12 @@ export function ensureHandler(
   const attempt = async ({ spec, restrictedTo }: Params<'services.ensure'>, context: CallContext): Promise<Service> => {
     await world.linearizable(context.deadlineMs)
     const view = world.store.view()
-    const service = view.serviceByName(spec.name)
+    const service = view.serviceByName(spec.name, context.namespace)
     const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
-    const noted: Op[] = plan.type === 'leave' ? [] : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured }]
+    const noted: Op[] =
+      plan.type === 'leave'
+        ? []
+        : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured, ...inNamespace(context.namespace) }]
     if (plan.type !== 'write') {
       if (noted.length > 0 && !restrictedTo) await submit(noted, context)
       return presentService(view, service as ServiceRecord)

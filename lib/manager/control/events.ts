@@ -1,15 +1,19 @@
 /** The verb that reads the cluster's history. */
+
 import type { ClusterEvent, eventVerbs } from '../../contract/events.js'
-import type { StoredEvent } from '../../model/event.js'
+import type { EventKind, StoredEvent } from '../../model/event.js'
+import { sees } from '../../model/namespace.js'
 import type { View } from '../../store/view.js'
 import type { Handlers } from './handlers.js'
 
+/** A worker's key may not list these objects, so it must not learn their names from events. */
+const operatorsKinds = new Set<EventKind>(['secret', 'config', 'namespace'])
+
 export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerbs> {
   return {
-    'events.list': async ({ after, sinceMs, restrictedTo }) => {
+    'events.list': async ({ after, sinceMs, restrictedTo }, context) => {
       const { events } = view()
-      // A worker's key may not list secrets or configs, so it must not learn their names here.
-      const isVisible = ({ kind }: StoredEvent): boolean => !restrictedTo || (kind !== 'secret' && kind !== 'config')
+      const isVisible = (event: StoredEvent): boolean => sees(context, event) && !(restrictedTo && operatorsKinds.has(event.kind))
       const found = [...events.values()].filter((event) => event.id > after && event.atMs >= sinceMs && isVisible(event))
       return { items: found.map(presentEvent), newest: events.newest }
     },

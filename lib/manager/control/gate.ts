@@ -1,7 +1,8 @@
 /** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
+
 import { SkeinError } from '../../base/errors.js'
 import { authorize, authorizeNode, methodOf } from '../../contract/authorize.js'
-import type { CallHead } from '../../contract/call.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
 import {
   type AnyVerb,
   type ControlCaller,
@@ -14,6 +15,7 @@ import {
 import { isOperator, type Principal } from '../../contract/principal.js'
 import { readParams } from '../../contract/read-params.js'
 import type { ControlServer } from './control-server.js'
+import { sightOf } from './sight.js'
 
 export interface GateWorld {
   /** Undefined on a worker, and while a manager starts. */
@@ -39,9 +41,10 @@ export class Gate {
     origin: Origin,
     verb: V,
     given: unknown,
-    head: CallHead & { readonly principal: Principal },
+    asked: CallHead & { readonly principal: Principal },
   ): Promise<Result<V>> {
-    const params = admit(verb, given, head.principal)
+    const params = admit(verb, given, asked.principal)
+    const head = placed(verb, asked)
     const { server, relay, own } = this.#world
     if (origin === 'process') return await own.call(verb, params, head)
     const here = server()
@@ -55,9 +58,9 @@ export class Gate {
     verb: V,
     given: unknown,
     signal: AbortSignal | undefined,
-    principal: Principal,
+    head: StreamHead & { readonly principal: Principal },
   ): AsyncGenerator<Result<V>> {
-    const request = [verb, admit(verb, given, principal), signal, principal] as const
+    const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
     const { server, relay, own } = this.#world
     if (origin === 'process') return yield* own.stream(...request)
     const here = server()
@@ -75,7 +78,8 @@ export class Gate {
     return {
       ...(stopping && { stopping }),
       call: (verb, params, head) => this.call('process', verb, params, { ...head, principal: principalOf(head.by) }),
-      stream: (verb, params, signal) => this.stream('process', verb, params, signal, principalOf(undefined)),
+      stream: (verb, params, signal, head) =>
+        this.stream('process', verb, params, signal, { ...head, principal: principalOf(undefined) }),
     }
   }
 }
@@ -93,4 +97,11 @@ function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal)
   if (traitsOf(verb).access !== 'restricted' || isOperator(principal)) return params
   // A worker that relays a client's call has already named the client's role.
   return { ...params, restrictedTo: restrictedTo ?? principal.role }
+}
+
+/** Cuts the namespace to what the caller reaches, because a worker that relays the call does so with its own, wider rights. */
+function placed<Head extends StreamHead & { readonly principal: Principal }>(verb: AnyVerb, head: Head): Head {
+  if (head.namespace === undefined) return head
+  const { namespace, seesAll, node } = sightOf(head.principal, head.namespace, verb)
+  return seesAll || node !== undefined ? head : { ...head, namespace }
 }

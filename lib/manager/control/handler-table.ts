@@ -13,6 +13,7 @@ import { kvHandlers } from './kv.js'
 import { leaseHandlers } from './leases.js'
 import { logs } from './logs.js'
 import { machineHandlers } from './machines.js'
+import { namespaceHandlers } from './namespaces.js'
 import { networkHandlers } from './networks.js'
 import { nodeHandlers } from './nodes.js'
 import { payloadHandlers } from './payloads.js'
@@ -69,13 +70,14 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     }),
     ...imageHandlers(world, { submit, once }),
     ...volumeHandlers(world, { submit, once }),
+    ...namespaceHandlers(view, { submit, once }),
     ...networkHandlers({ view, submit, once }),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),
-    watch: (params, { signal }) => watch(world, params, signal),
-    logs: (params, { signal }) => logs(world, params, signal),
+    watch: (params, context) => watch(world, params, context),
+    logs: (params, context) => logs(world, params, context),
     backup: (key, { signal }) => backup(world, key, signal),
-    'tasks.exec': (params, { signal }) => accessTask(world, params, signal),
-    'tasks.stats': (params, { signal }) => accessTask(world, params, signal),
+    'tasks.exec': (params, context) => accessTask(world, params, context),
+    'tasks.stats': (params, context) => accessTask(world, params, context),
   }
 }

@@ -1,9 +1,11 @@
 /** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
+
 import type { AnyVerb, Params, Result, StreamVerb } from '../../contract/control.js'
 import type { Principal } from '../../contract/principal.js'
+import type { Sight } from '../../model/namespace.js'
 
-/** What a handler knows about its call. */
-export interface CallContext {
+/** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
+export interface CallContext extends Sight {
   readonly principal: Principal
   /** Makes a retried write apply exactly once. */
   readonly requestId: string
@@ -11,7 +13,7 @@ export interface CallContext {
   readonly signal?: AbortSignal
 }
 
-export interface StreamContext {
+export interface StreamContext extends Sight {
   readonly principal: Principal
   readonly signal: AbortSignal | undefined
 }

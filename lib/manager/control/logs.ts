@@ -3,36 +3,40 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Params } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
+import type { Sight } from '../../model/namespace.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
 import { findService, findTask } from '../../store/index.js'
+import { within } from '../../store/within.js'
+import type { StreamContext } from './handlers.js'
 import { mergeLogs } from './merge-logs.js'
 import { presentMode } from './present-mode.js'
 import type { ControlWorld } from './world.js'
 
-export async function* logs(
-  world: ControlWorld,
-  request: Params<'logs'>,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<LogLine> {
+export async function* logs(world: ControlWorld, request: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+  const { signal } = context
   const { store, agentLogs } = world
   const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
   const isComplete = (): boolean => {
-    const job = store.view().service(request.service ?? '')
+    const job = within(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
   }
-  yield* mergeLogs({ store, tasks: logTasks(world, request), open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
+  yield* mergeLogs(
+    { store, tasks: logTasks(world, request, context), open, ...(request.untilJobEnds && { isComplete }) },
+    request,
+    signal,
+  )
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function logTasks(world: ControlWorld, request: Params<'logs'>): () => readonly TaskRecord[] {
+function logTasks(world: ControlWorld, request: Params<'logs'>, sight: Sight): () => readonly TaskRecord[] {
   const { store } = world
   if (request.service !== undefined) {
-    const { id } = findService(store.view(), request.service)
+    const { id } = findService(within(store.view(), sight), request.service)
     return () => [...store.view().tasksOfService(id)]
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, handle } = findTask(store.view(), request.task)
+  const { service, slot, handle } = findTask(within(store.view(), sight), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
   return () =>

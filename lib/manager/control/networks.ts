@@ -2,9 +2,11 @@
 
 import type { Network, networkVerbs } from '../../contract/networks.js'
 import { checkLabels } from '../../model/check-node.js'
+import { inNamespace, type Sight } from '../../model/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
 import { findNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
+import { within } from '../../store/within.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -18,24 +20,33 @@ export interface NetworkHandlersWorld extends Writer {
 type NetworkVerb = keyof typeof networkVerbs
 
 export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): Handlers<NetworkVerb> {
-  const shown = (ref: string): Network => presentNetwork(view(), findNetwork(view(), ref))
+  const shown = (ref: string, sight: Sight): Network => presentNetwork(view(), findNetwork(within(view(), sight), ref))
   return {
     'networks.create': async ({ name, labels, engine }, context) => {
       const id = idFrom(context.requestId)
       checkNetworkName(name)
       checkLabels(labels)
       await submit(
-        [{ op: 'network.create', id, name, labels, ...(engine !== undefined && { engine: checkEngineNetwork(engine) }) }],
+        [
+          {
+            op: 'network.create',
+            id,
+            name,
+            labels,
+            ...inNamespace(context.namespace),
+            ...(engine !== undefined && { engine: checkEngineNetwork(engine) }),
+          },
+        ],
         context,
       )
-      return shown(id)
+      return shown(id, context)
     },
-    'networks.get': async ({ ref }) => shown(ref),
-    'networks.list': async ({ filter }) => {
-      const found = [...view().networks()].filter((network) => fits(network, filter)).sort(byName)
+    'networks.get': async ({ ref }, context) => shown(ref, context),
+    'networks.list': async ({ filter }, context) => {
+      const found = [...within(view(), context).networks()].filter((network) => fits(network, filter)).sort(byName)
       return { items: found.map((network) => presentNetwork(view(), network)), version: view().version, stale: false }
     },
     'networks.remove': async ({ ref }, context) =>
-      await once(context, () => submit([{ op: 'network.remove', id: findNetwork(view(), ref).id }], context)),
+      await once(context, () => submit([{ op: 'network.remove', id: findNetwork(within(view(), context), ref).id }], context)),
   }
 }

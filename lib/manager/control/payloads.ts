@@ -8,10 +8,12 @@ import type { Params } from '../../contract/control.js'
 import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../contract/payloads.js'
 import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
+import { inNamespace, type Sight } from '../../model/namespace.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
 import type { Secret as SecretRecord } from '../../model/secret.js'
 import { findConfig, findSecret } from '../../store/index.js'
 import type { View } from '../../store/view.js'
+import { within } from '../../store/within.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -28,55 +30,58 @@ export interface PayloadHandlersWorld extends Writer {
 type PayloadVerb = keyof typeof payloadVerbs
 
 export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandlersWorld): Handlers<PayloadVerb> {
-  const secretOf = (ref: string): SecretRecord => findSecret(view(), ref)
-  const configOf = (ref: string): ConfigRecord => findConfig(view(), ref)
+  const secretOf = (ref: string, sight: Sight): SecretRecord => findSecret(within(view(), sight), ref)
+  const configOf = (ref: string, sight: Sight): ConfigRecord => findConfig(within(view(), sight), ref)
   const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })
   return {
     'secrets.create': async (params, context) => {
       const id = idFrom(context.requestId)
       const { name, labels, data } = checked('secret', params)
-      await submit([{ op: 'secret.create', id, name, labels, sealed: seal(id, data) }], context)
-      return presentSecret(secretOf(id))
+      await submit(
+        [{ op: 'secret.create', id, name, labels, sealed: seal(id, data), ...inNamespace(context.namespace) }],
+        context,
+      )
+      return presentSecret(secretOf(id, context))
     },
-    'secrets.get': async ({ ref }) => presentSecret(secretOf(ref)),
-    'secrets.matches': async ({ ref, data }) => {
-      const value = open(secretOf(ref))
+    'secrets.get': async ({ ref }, context) => presentSecret(secretOf(ref, context)),
+    'secrets.matches': async ({ ref, data }, context) => {
+      const value = open(secretOf(ref, context))
       return value.length === data.length && timingSafeEqual(value, data)
     },
-    'secrets.list': async ({ filter }) =>
+    'secrets.list': async ({ filter }, context) =>
       list(
-        [...view().secrets()]
+        [...within(view(), context).secrets()]
           .filter((each) => fits(each, filter))
           .sort(byName)
           .map(presentSecret),
       ),
     'secrets.update': async ({ ref, labels }, context) => {
-      const { id } = secretOf(ref)
+      const { id } = secretOf(ref, context)
       await submit([{ op: 'secret.update', id, labels }], context)
-      return presentSecret(secretOf(id))
+      return presentSecret(secretOf(id, context))
     },
     'secrets.remove': async ({ ref }, context) =>
-      await once(context, () => submit([{ op: 'secret.remove', id: secretOf(ref).id }], context)),
+      await once(context, () => submit([{ op: 'secret.remove', id: secretOf(ref, context).id }], context)),
     'configs.create': async (params, context) => {
       const id = idFrom(context.requestId)
-      await submit([{ op: 'config.create', id, ...checked('config', params) }], context)
-      return presentConfig(configOf(id))
+      await submit([{ op: 'config.create', id, ...checked('config', params), ...inNamespace(context.namespace) }], context)
+      return presentConfig(configOf(id, context))
     },
-    'configs.get': async ({ ref }) => presentWhole(configOf(ref)),
-    'configs.list': async ({ filter }) =>
+    'configs.get': async ({ ref }, context) => presentWhole(configOf(ref, context)),
+    'configs.list': async ({ filter }, context) =>
       list(
-        [...view().configs()]
+        [...within(view(), context).configs()]
           .filter((each) => fits(each, filter))
           .sort(byName)
           .map(presentConfig),
       ),
     'configs.update': async ({ ref, labels }, context) => {
-      const { id } = configOf(ref)
+      const { id } = configOf(ref, context)
       await submit([{ op: 'config.update', id, labels }], context)
-      return presentConfig(configOf(id))
+      return presentConfig(configOf(id, context))
     },
     'configs.remove': async ({ ref }, context) =>
-      await once(context, () => submit([{ op: 'config.remove', id: configOf(ref).id }], context)),
+      await once(context, () => submit([{ op: 'config.remove', id: configOf(ref, context).id }], context)),
   }
 }
 
@@ -88,12 +93,20 @@ function checked(kind: PayloadKind, { name, labels, data }: NewPayload): NewPayl
 }
 
 /** Omits the value, even in encrypted form. */
-function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs }: SecretRecord): Secret {
-  return { id, name, labels, version, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
+function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs, namespace }: SecretRecord): Secret {
+  return {
+    id,
+    name,
+    labels,
+    version,
+    createdAt: new Date(createdAtMs),
+    updatedAt: new Date(updatedAtMs),
+    ...inNamespace(namespace),
+  }
 }
 
-function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAtMs }: ConfigRecord): Config {
-  const dates = { createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
+function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAtMs, namespace }: ConfigRecord): Config {
+  const dates = { createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs), ...inNamespace(namespace) }
   return { id, name, labels, sizeBytes: data.length, version, ...dates }
 }
 

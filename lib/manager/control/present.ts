@@ -7,6 +7,7 @@ import type { Task } from '../../contract/tasks.js'
 import type { KeyObject } from '../../contract/watch.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import type { KeyValue } from '../../model/kv.js'
+import { inNamespace } from '../../model/namespace.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
@@ -35,6 +36,7 @@ export function presentService(view: View, service: ServiceRecord): Service {
   return {
     id: service.id,
     name: service.spec.name,
+    ...inNamespace(service.namespace),
     version: service.version,
     createdAt: new Date(service.createdAtMs),
     updatedAt: new Date(service.updatedAtMs),
@@ -54,6 +56,7 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
   return {
     id: taskId(task),
     name: `${serviceName}.${task.slot}`,
+    ...inNamespace(task.namespace),
     version: task.version,
     createdAt: new Date(task.createdAtMs),
     updatedAt: new Date(task.observedAtMs),
@@ -93,7 +96,7 @@ function isLeftBehind(view: View, { node, observed, desired }: TaskRecord): bool
 }
 
 /** Falls back to the task's spec, so that the tasks of a removed service still show its name. */
-export function serviceNameOf(view: View, task: TaskRecord): string {
+export function serviceNameOf(view: Pick<View, 'service' | 'spec'>, task: TaskRecord): string {
   return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
 }
 
@@ -133,7 +136,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
 /** The default network has no timestamps and uses the cluster's founding time. */
 export function presentNetwork(
   view: View,
-  { id, name, labels, version, createdAtMs, updatedAtMs, engine }: NetworkRecord,
+  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace }: NetworkRecord,
 ): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0
   return {
@@ -142,6 +145,7 @@ export function presentNetwork(
     labels,
     version,
     ...(engine && { engine }),
+    ...inNamespace(namespace),
     createdAt: new Date(createdAtMs || foundedMs),
     updatedAt: new Date(updatedAtMs || foundedMs),
   }

@@ -4,11 +4,13 @@ import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { rolloutVerbs } from '../../contract/rollouts.js'
+import type { Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { newTry, rehearse, requestedRollback } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService } from '../../store/index.js'
+import { within } from '../../store/within.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
@@ -21,26 +23,27 @@ type RolloutVerb = keyof typeof rolloutVerbs
 export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
   const { store, clock } = world
   const view = () => store.view()
-  const shown = (ref: string) => presentService(view(), findService(view(), ref))
+  const find = (ref: string, sight: Sight) => findService(within(view(), sight), ref)
+  const shown = (ref: string, sight: Sight) => presentService(view(), find(ref, sight))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
-      await once(context, () => submit([requestedRollback(view(), findService(view(), ref), to)], context))
-      return shown(ref)
+      await once(context, () => submit([requestedRollback(view(), find(ref, context), to)], context))
+      return shown(ref, context)
     },
     'rollouts.steer': async ({ ref, action }, context) => {
-      const { id } = findService(view(), ref)
+      const { id } = find(ref, context)
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
-      return shown(id)
+      return shown(id, context)
     },
-    'rollouts.versions': async ({ ref }) => ({ items: presentVersions(view(), findService(view(), ref)) }),
+    'rollouts.versions': async ({ ref }, context) => ({ items: presentVersions(view(), find(ref, context)) }),
     'rollouts.plan': async ({ specs: given, missing }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {
-        const was = view().serviceByName(spec.name)
+        const was = view().serviceByName(spec.name, context.namespace)
         specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), context)).spec)
       }
-      const options = { version: view().version, nowMs: store.time.peek(), missing }
+      const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
       return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
     },
   }

@@ -6,6 +6,7 @@ import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
 import { targetOf } from '../../model/url-target.js'
 import { findService } from '../../store/index.js'
+import { within } from '../../store/within.js'
 import { certificateWorld } from '../http/certificates.js'
 import type { Handlers } from './handlers.js'
 import { taskHandlers } from './tasks.js'
@@ -15,8 +16,8 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
   const { store, proxies, acmeFailure } = world
   const tasks = taskHandlers(() => store.view(), world)
   return {
-    'routes.hold': async ({ ref, forMs }) => {
-      const { id, spec, specVersion } = findService(store.view(), ref)
+    'routes.hold': async ({ ref, forMs }, context) => {
+      const { id, spec, specVersion } = findService(within(store.view(), context), ref)
       if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
         const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'hold' })

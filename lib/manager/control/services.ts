@@ -8,6 +8,7 @@ import type { Service } from '../../contract/service-state.js'
 import type { serviceVerbs } from '../../contract/services.js'
 import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
+import { defaultNamespace, inNamespace, namespaceOf, type Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { scaledMode } from '../../model/resolve-mode.js'
 import { hasEnded } from '../../model/rollout.js'
@@ -18,6 +19,7 @@ import { findService, transact } from '../../store/index.js'
 import { decide } from '../../store/nouns/service/decide.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
+import { within } from '../../store/within.js'
 import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -37,24 +39,25 @@ type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 export function serviceHandlers({ store, prepare, submit, once, endpoints }: ServiceHandlersWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
-  const shown = (ref: string): Service => presentService(view(), findService(view(), ref))
+  const find = (ref: string, sight: Sight): ServiceRecord => findService(within(view(), sight), ref)
+  const shown = (ref: string, sight: Sight): Service => presentService(view(), find(ref, sight))
   return {
     'services.create': async ({ spec: given }, context) => {
       const id = idFrom(context.requestId)
       await pauseIfLarge(given)
       const { spec, adopted } = await prepare(id, newServiceSpec(given), context)
       await pauseIfLarge(spec)
-      await submit([{ op: 'service.create', id, spec }, ...adopted], context)
-      return shown(id)
+      await submit([{ op: 'service.create', id, spec, ...inNamespace(context.namespace) }, ...adopted], context)
+      return shown(id, context)
     },
-    'services.get': async ({ ref }) => shown(ref),
-    'services.list': async ({ filter }) => {
-      const found = [...view().services()].filter(({ spec }) => fits(spec, filter))
+    'services.get': async ({ ref }, context) => shown(ref, context),
+    'services.list': async ({ filter }, context) => {
+      const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))
     },
     'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, context) => {
       await pauseIfLarge(given)
-      const record = findService(view(), ref)
+      const record = find(ref, context)
       checkName(record, given)
       const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), context)
       await pauseIfLarge(spec)
@@ -64,21 +67,21 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
         [...releases(view(), takeFrom, record, spec), update, ...newDeploy(view(), record.id, spec), ...adopted],
         context,
       )
-      return shown(record.id)
+      return shown(record.id, context)
     },
     'services.restart': async ({ ref }, context) => {
-      const { id } = findService(view(), ref)
+      const { id } = find(ref, context)
       await submit([{ op: 'service.restart', id, tasks: 'all' }], context)
-      return shown(id)
+      return shown(id, context)
     },
     'services.scale': async ({ ref, replicas }, context) => {
-      const { id } = findService(view(), ref)
+      const { id } = find(ref, context)
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
-      return shown(id)
+      return shown(id, context)
     },
     'services.remove': async ({ ref }, context) =>
       await once(context, () => {
-        const service = findService(view(), ref)
+        const service = find(ref, context)
         // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
         const job = preDeployJobOf(view(), service)
         return submit(
@@ -86,11 +89,12 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
           context,
         )
       }),
-    'services.endpoints': async ({ ref }) => {
-      // Any peer may announce any name, so a service of that name comes first.
-      const announced =
-        (view().serviceByName(ref) ?? view().service(ref)) === undefined ? endpoints(ref).filter((each) => each.announced) : []
-      return list(announced.length > 0 ? announced : endpoints(findService(view(), ref).id).filter((each) => !each.announced))
+    'services.endpoints': async ({ ref }, context) => {
+      const seen = within(view(), context)
+      // Any peer may announce any name, so a service of that name comes first. Announcements belong to `default`.
+      const isUnknown = context.namespace === defaultNamespace && (seen.serviceByName(ref) ?? seen.service(ref)) === undefined
+      const announced = isUnknown ? endpoints(ref).filter((each) => each.announced) : []
+      return list(announced.length > 0 ? announced : endpoints(find(ref, context).id).filter((each) => !each.announced))
     },
   }
 }
@@ -102,7 +106,8 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'takeFrom needs cluster level 5; see skein level show', { what: 'level' })
   refuseRollout(view, taker, spec)
   const wanted = claimsOf(spec)
-  return [...new Set(holders.map((ref) => findService(view, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
+  const own = within(view, { namespace: namespaceOf(taker) })
+  return [...new Set(holders.map((ref) => findService(own, ref)))].flatMap(({ id, spec: held, specVersion, version }): Op[] => {
     const isInTheWay = held.name !== spec.name && contest(claimsOf(held, view.spec(id, specVersion)?.ports), wanted)
     return isInTheWay ? [{ op: 'service.update', id, spec: yielding(held, [wanted]), ifVersion: version }] : []
   })

@@ -3,18 +3,21 @@
 import { SkeinError } from '../../base/errors.js'
 import type { TaskAnswer, TaskRequest } from '../../contract/peers/task-access.js'
 import { softwareOf } from '../../model/level.js'
+import type { Sight } from '../../model/namespace.js'
 import { type Task, taskId } from '../../model/task.js'
 import { findTask } from '../../store/index.js'
 import type { View } from '../../store/view.js'
+import { within } from '../../store/within.js'
+import type { StreamContext } from './handlers.js'
 import type { ControlWorld } from './world.js'
 
 export async function* accessTask(
   { store, askTask }: ControlWorld,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
-  signal: AbortSignal = new AbortController().signal,
+  { signal = new AbortController().signal, ...sight }: StreamContext,
 ): AsyncGenerator<TaskAnswer> {
   const view = store.view()
-  const task = runningTask(view, ref)
+  const task = runningTask(view, sight, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
   const refusal = (why: string, what: string): SkeinError =>
     new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
@@ -26,9 +29,9 @@ export async function* accessTask(
 }
 
 /** A service's name stands for its first running task. */
-function runningTask(view: View, ref: string): Task {
-  const service = view.serviceByName(ref)
-  if (service === undefined) return findTask(view, ref)
+function runningTask(view: View, sight: Sight, ref: string): Task {
+  const service = view.serviceByName(ref, sight.namespace)
+  if (service === undefined) return findTask(within(view, sight), ref)
   for (const task of view.tasksOfService(service.id))
     if (task.observed === 'running' && task.desired === 'running' && view.node(task.node ?? '')?.state !== 'down') return task
   throw new SkeinError('ERR_SKEIN_PRECONDITION', `service ${ref} has no running task; see \`skein service ps ${ref}\``, {

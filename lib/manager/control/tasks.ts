@@ -3,10 +3,12 @@
 import { isSkeinError } from '../../base/errors.js'
 import type { Params, StreamVerb } from '../../contract/control.js'
 import type { Task, taskVerbs, Why } from '../../contract/tasks.js'
+import type { Sight } from '../../model/namespace.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
 import { findNode, findService, findTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
+import { type NamespaceView, within } from '../../store/within.js'
 import { homesNote } from '../volumes/homes-note.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
@@ -24,13 +26,13 @@ export const pageTasks = 500
 export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb>> {
   const shown = (task: TaskRecord): Task => presentTask(view(), task, world)
   return {
-    'tasks.list': async ({ after, ...filter }) => {
+    'tasks.list': async ({ after, ...filter }, context) => {
       const { version } = view()
       if (after === undefined) {
-        const tasks = tasksFor(view(), filter).map(shown).sort(bySlotNewestFirst)
+        const tasks = tasksFor(seenBy(view(), context), filter).map(shown).sort(bySlotNewestFirst)
         return { items: tasks, version, stale: false }
       }
-      const { tasks, next } = pageOfTasks(view(), filter, after)
+      const { tasks, next } = pageOfTasks(seenBy(view(), context), filter, after)
       return {
         items: tasks.map(shown),
         version,
@@ -39,15 +41,23 @@ export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handle
         ...(next !== undefined && { next }),
       }
     },
-    'tasks.get': async ({ ref }) => shown(findTask(view(), ref)),
-    'tasks.why': async ({ ref }) => why(view(), findTask(view(), ref), world),
+    'tasks.get': async ({ ref }, context) => shown(findTask(within(view(), context), ref)),
+    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), world),
   }
+}
+
+/** Nodes and specs belong to no namespace, or are reached only through a task. */
+type TaskView = NamespaceView & Pick<View, 'node' | 'nodeByName' | 'nodes' | 'spec'>
+
+function seenBy(view: View, sight: Sight): TaskView {
+  const { node, nodeByName, nodes, spec } = view
+  return { ...within(view, sight), node, nodeByName, nodes, spec }
 }
 
 type Filter = Omit<Params<'tasks.list'>, 'after'>
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
-function tasksFor(view: View, { service, node }: Filter): TaskRecord[] {
+function tasksFor(view: TaskView, { service, node }: Filter): TaskRecord[] {
   if (service !== undefined) {
     const { id } = findService(view, service)
     const at = node === undefined ? undefined : findNode(view, node).id
@@ -71,7 +81,7 @@ interface Group {
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS
  */
 export function pageOfTasks(
-  view: View,
+  view: TaskView,
   filter: Filter,
   after: string,
   tasksMax = pageTasks,
@@ -93,7 +103,7 @@ export function pageOfTasks(
 }
 
 /** Returns the groups sorted by name. A removed service has a group while any of its tasks remain. */
-function groupsFor(view: View, filter: Filter): readonly Group[] {
+function groupsFor(view: TaskView, filter: Filter): readonly Group[] {
   const { service, node } = filter
   if (service !== undefined) {
     const id = serviceFor(view, service)
@@ -104,7 +114,7 @@ function groupsFor(view: View, filter: Filter): readonly Group[] {
 }
 
 /** Reads tasks lazily, so the cost of a page does not grow with the total number of tasks. */
-function groupsOfAll(view: View): Group[] {
+function groupsOfAll(view: TaskView): Group[] {
   return [...view.servicesOfTasks()].flatMap((service) => {
     const first = firstTask(view, service)
     const tasksFrom = (slot: number): Iterable<TaskRecord> => view.tasksOfService(service, slot)
@@ -112,7 +122,7 @@ function groupsOfAll(view: View): Group[] {
   })
 }
 
-function groupsOfNode(view: View, node: string): Group[] {
+function groupsOfNode(view: TaskView, node: string): Group[] {
   const groups = new Map<string, TaskRecord[]>()
   for (const task of view.tasksOfNode(node)) {
     const tasks = groups.get(task.service)
@@ -130,13 +140,13 @@ function* onNode(tasks: Iterable<TaskRecord>, node: string | undefined): Generat
   for (const task of tasks) if (node === undefined || task.node === node) yield task
 }
 
-function firstTask(view: View, service: string): TaskRecord | undefined {
+function firstTask(view: TaskView, service: string): TaskRecord | undefined {
   for (const task of view.tasksOfService(service)) return task
   return undefined
 }
 
 /** Resolves a service's id. Also finds a removed service by id or name while any of its tasks remain. */
-function serviceFor(view: View, ref: string): string {
+function serviceFor(view: TaskView, ref: string): string {
   try {
     return findService(view, ref).id
   } catch (error) {

@@ -50,8 +50,11 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
     },
     'volumes.reserve': async ({ specs }, context) => {
       const planned = specs.map((spec) => {
-        const was = view().serviceByName(spec.name)
-        return { service: was?.id ?? '', spec: resolveServiceSpec(newServiceSpec(spec, was?.spec)).resolved }
+        const was = view().serviceByName(spec.name, context.namespace)
+        return {
+          service: was?.id ?? '',
+          spec: resolveServiceSpec(newServiceSpec(spec, was?.spec), undefined, context.namespace).resolved,
+        }
       })
       const adopted = await adoptVolumes(view(), world.engines, planned)
       const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted

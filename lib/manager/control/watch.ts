@@ -10,16 +10,23 @@ import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { StoreChange } from '../../store/changes.js'
+import type { StreamContext } from './handlers.js'
 import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask } from './present.js'
 import type { ControlWorld } from './world.js'
 
 export async function* watch(
   world: ControlWorld,
   { kinds, prefix, since }: Params<'watch'>,
-  signal: AbortSignal | undefined,
+  { signal, ...sight }: StreamContext,
 ): AsyncGenerator<Change> {
   const wanted: readonly Kind[] = kinds ?? ['service', 'task', 'node', 'network', 'kv']
-  const changes = world.store.watch({ kinds: wanted, prefix, ...(since !== undefined && { since }), ...(signal && { signal }) })
+  const changes = world.store.watch({
+    kinds: wanted,
+    prefix,
+    sight,
+    ...(since !== undefined && { since }),
+    ...(signal && { signal }),
+  })
   let isBegun = false
   for await (const change of changes) {
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.

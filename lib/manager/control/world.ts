@@ -3,12 +3,11 @@
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
 import type { CertificateAuthority } from '../../contract/authority.js'
-import type { CallHead } from '../../contract/call.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
-import type { Principal } from '../../contract/principal.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
@@ -57,7 +56,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
     verb: V,
     params: Params<V>,
     signal: AbortSignal | undefined,
-    principal: Principal | undefined,
+    head: StreamHead,
   ): AsyncIterable<Result<V>>
   invite(role: NodeRole): string
   rotateToken(role: NodeRole, requestId: string): Promise<void>

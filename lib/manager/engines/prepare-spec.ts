@@ -1,8 +1,9 @@
 /** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
-import type { CallHead } from '../../contract/call.js'
+
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
+import type { CallContext } from '../control/handlers.js'
 import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
 import { adoptVolumes } from '../volumes/adopt.js'
@@ -18,17 +19,17 @@ export async function prepareSpec(
   world: ImageWorld & Pick<ControlWorld, 'clock'>,
   service: string,
   given: ServiceSpec,
-  head: CallHead,
+  head: CallContext,
 ): Promise<PreparedSpec> {
   const view = world.store.view()
-  if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given)
+  if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
   // A retried request must get its first outcome, even if the registry has gone since.
   if (given.task.image === undefined || view.outcomeOf(head.requestId) !== undefined) return { spec: given, adopted: [] }
   const [spec, adopted] = await Promise.all([
     pinImage(world, given, head.deadlineMs),
     given.task.mounts === undefined
       ? []
-      : adoptVolumes(view, world.engines, [{ service, spec: resolveServiceSpec(given).resolved }]),
+      : adoptVolumes(view, world.engines, [{ service, spec: resolveServiceSpec(given, undefined, head.namespace).resolved }]),
   ])
   return { spec, adopted }
 }

@@ -74,12 +74,17 @@ export function renewalMs(pem = ''): number {
  * Checks the certificates that a spec adds. One that has ended while in use must not block other updates of its service.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
-export function refuseBadCertificates({ view, wallMs, open }: CertificateWorld, service: string, spec: ServiceSpec): void {
+export function refuseBadCertificates(
+  { view, wallMs, open }: CertificateWorld,
+  service: string,
+  spec: ServiceSpec,
+  namespace: string,
+): void {
   const before = view.spec(service, view.service(service)?.specVersion ?? 0)?.routes ?? []
   for (const [index, route] of (resolveServiceSpec(spec).resolved.routes ?? []).entries()) {
     const { host, tls } = route
     if (typeof tls !== 'object' || before.some((was) => was.host === host && isDeepStrictEqual(was.tls, tls))) continue
-    const pem = pemOf(view, route, open)
+    const pem = pemOf(view, route, namespace, open)
     const fault = pem === undefined ? undefined : certificateFault(pem, host, wallMs)
     if (fault !== undefined) throw invalid(`routes[${index}].tls`, `the certificate in secret ${tls.secret} ${fault}`, tls.secret)
   }

@@ -23,7 +23,7 @@ export function judgeRouteCertificates(
     if (tls === undefined || judged.has(key)) continue
     const source = tls === 'acme' ? 'acme' : 'secret'
     const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
-    const validity = readValidity(pemOf(view, route, open))
+    const validity = readValidity(pemOf(view, route, route.service.namespace, open))
     const facts = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
     judged.set(key, { host, service: service.spec.name, source, ...judgeCertificate(host, facts, wallMs) })
   }

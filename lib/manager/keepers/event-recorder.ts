@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logger.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
+import { inNamespace } from '../../model/namespace.js'
 import { type Task, taskId, wasDisplaced } from '../../model/task.js'
 import type { Change } from '../../store/changes.js'
 import type { Store } from '../../store/store.js'
@@ -22,6 +23,7 @@ interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
 
 /** The failures of one service since the last round. */
 interface Failures {
+  readonly service: string
   readonly first: Task[]
   more: number
 }
@@ -39,7 +41,7 @@ export class EventRecorder implements Keeper {
   readonly name = 'events'
   readonly #world: EventRecorderWorld
   readonly #stopping = new AbortController()
-  /** By service name, the longest waiting first. */
+  /** By service id, the longest waiting first. */
   readonly #failures = new Map<string, Failures>()
   #woken = deferred()
   #work: Promise<void> = Promise.resolve()
@@ -68,10 +70,10 @@ export class EventRecorder implements Keeper {
     if (task.observed !== 'failed' && task.observed !== 'rejected') return
     if (task.observed === was?.observed || wasDisplaced(task) || !this.#isSupported) return
     const service = serviceNameOf(this.#world.store.view(), task)
-    const failures = this.#failures.get(service) ?? { first: [], more: 0 }
+    const failures = this.#failures.get(task.service) ?? { service, first: [], more: 0 }
     if (failures.first.length < tasksPerService) failures.first.push(task)
     else failures.more++
-    this.#failures.set(service, failures)
+    this.#failures.set(task.service, failures)
     this.#woken.resolve()
   }
 
@@ -86,7 +88,7 @@ export class EventRecorder implements Keeper {
     while (await this.#until(() => this.#failures.size > 0)) {
       const round = [...this.#failures].slice(0, servicesPerRound)
       for (const [service] of round) this.#failures.delete(service)
-      await this.#add((await Promise.all(round.map(([service, failures]) => this.#describe(service, failures)))).flat())
+      await this.#add((await Promise.all(round.map(([, failures]) => this.#describe(failures)))).flat())
       await pause(clock, roundMs, this.#stopping.signal)
     }
   }
@@ -100,14 +102,24 @@ export class EventRecorder implements Keeper {
     return !this.#stopping.signal.aborted
   }
 
-  async #describe(service: string, { first, more }: Failures): Promise<readonly EventFacts[]> {
+  async #describe({ service, first, more }: Failures): Promise<readonly EventFacts[]> {
+    const where = inNamespace(first[0]?.namespace)
     const describe = async (task: Task): Promise<EventFacts> => {
       const node = this.#world.store.view().node(task.node ?? '')
       const detail = clipped(node === undefined ? task.message : `on ${node.name}: ${task.message}`)
-      return { kind: 'task', action: task.observed, name: `${service}.${task.slot}`, detail, lines: await this.#lastLines(task) }
+      return {
+        kind: 'task',
+        action: task.observed,
+        name: `${service}.${task.slot}`,
+        detail,
+        lines: await this.#lastLines(task),
+        ...where,
+      }
     }
     const events = await Promise.all(first.map(describe))
-    return more === 0 ? events : [...events, { kind: 'task', action: 'failed', name: `${service}.*`, detail: `${more} more` }]
+    return more === 0
+      ? events
+      : [...events, { kind: 'task', action: 'failed', name: `${service}.*`, detail: `${more} more`, ...where }]
   }
 
   /** Never rejects: if the node fails to answer, the lines read so far are returned. */

@@ -1,7 +1,9 @@
 /** Answers a node that is about to create a container: the leader compares the task's bindings with what the engines have. */
+
 import type { Admission } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { levelOf } from '../../model/level.js'
+import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import { isOneOff } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
@@ -123,6 +125,17 @@ function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly str
   const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
   const detail = unboundWords(imagePaths, hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined)
   return [
-    { op: 'events.add', events: [{ kind: 'task', action: unboundAction, name: `${service.spec.name}.${task.slot}`, detail }] },
+    {
+      op: 'events.add',
+      events: [
+        {
+          kind: 'task',
+          action: unboundAction,
+          name: `${service.spec.name}.${task.slot}`,
+          detail,
+          ...inNamespace(task.namespace),
+        },
+      ],
+    },
   ]
 }

@@ -1,13 +1,14 @@
 /** A service's pre-deploy command runs as a job of its own, so that its task is never mistaken for a replica. Pure. */
+
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../base/errors.js'
+import { inNamespace } from '../../model/namespace.js'
 import { oneOffSpec, preDeployLabels } from '../../model/one-off.js'
 import type { PreDeploy } from '../../model/order.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { Service } from '../../model/service.js'
 import { specFields } from '../../model/spec-fields.js'
 import { isTerminal, rank } from '../../model/task.js'
-import { idsIn } from '../../store/nouns/service/ops.js'
+import { resolveIn } from '../../store/nouns/service/ops.js'
 import type { View } from '../../store/view.js'
 import type { Gate } from '../gate-state.js'
 import type { PlanStep } from '../plan.js'
@@ -20,7 +21,7 @@ const stemLengthMax = 52
 
 /** The pre-deploy job of this or an earlier version of the service. */
 export function preDeployJobOf(view: View, service: Service): Service | undefined {
-  const job = view.serviceByName(jobNameOf(service))
+  const job = view.serviceByName(jobNameOf(service), service.namespace)
   return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
 }
 
@@ -61,7 +62,7 @@ export function overdueStep(view: View, job: Service, nowMs: number): PlanStep |
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */
 function creation(view: View, service: Service, { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy, reason: string): Gate {
   const [id, name] = [jobIdOf(service), jobNameOf(service)]
-  const namesake = view.serviceByName(name)
+  const namesake = view.serviceByName(name, service.namespace)
   if (namesake !== undefined && namesake.spec.labels?.[preDeployLabels.service] === undefined) {
     return { state: 'failed', reason: `the pre-deploy task needs the name ${name}; remove the service of that name` }
   }
@@ -69,8 +70,8 @@ function creation(view: View, service: Service, { command, env, timeoutMs = time
   if (namesake !== undefined || [...view.tasksOfService(id)].length > 0) return { state: 'wait', reason, isStuck: true }
   const labels = { [preDeployLabels.service]: service.id, [preDeployLabels.timeoutMs]: String(timeoutMs) }
   try {
-    const { spec } = resolveServiceSpec({ ...oneOffSpec(service, command, env), name, labels }, idsIn(view))
-    return { state: 'wait', reason, ops: [{ op: 'service.create', id, spec }] }
+    const { spec } = resolveIn(view, service.namespace, { ...oneOffSpec(service, command, env), name, labels })
+    return { state: 'wait', reason, ops: [{ op: 'service.create', id, spec, ...inNamespace(service.namespace) }] }
   } catch (error) {
     return { state: 'failed', reason: `the pre-deploy task cannot be created: ${messageOf(error)}` }
   }

@@ -98,7 +98,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
 export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSpec): void {
   const minRunning = spec.availability?.minRunning ?? 0
   if (minRunning === 0 || view.runningOfService(was.id).size === 0 || isDeepStrictEqual(was.spec.task, spec.task)) return
-  const { resolved } = resolveServiceSpec(spec)
+  const { resolved } = resolveServiceSpec(spec, undefined, was.namespace)
   const { replicas } = resolved.mode
   if (minRunning !== replicas) return
   if (policyOf({ spec }, resolved).order === 'start-first') return

@@ -2,8 +2,10 @@
  * Makes the plan of a change by rehearsing it on a copy of the tables. The real planners, scheduler and store do the work; only
  * the workers and the time are simulated. Pure.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { TaskObservation } from '../../model/command.js'
+import { inNamespace } from '../../model/namespace.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { ServicePlan } from '../../model/service-plan.js'
 import { isTerminal, rank, type Task, type TaskState } from '../../model/task.js'
@@ -29,6 +31,8 @@ export interface RehearsalOptions {
   /** The raft index of the rows. */
   readonly version: number
   readonly nowMs: number
+  /** The namespace of the specs. Default: `default`. */
+  readonly namespace?: string
   /** What to do about secrets, configs and networks that do not exist. */
   readonly missing: 'refuse' | 'assume'
 }
@@ -54,10 +58,12 @@ export function* rehearse(
 
 class Stage {
   readonly #tables = new Tables()
+  readonly #namespace: string | undefined
   #nowMs: number
   #ids = 0
 
-  constructor({ version, nowMs }: RehearsalOptions) {
+  constructor({ version, nowMs, namespace }: RehearsalOptions) {
+    this.#namespace = namespace
     this.#tables.version = version
     this.#nowMs = nowMs
   }
@@ -70,23 +76,31 @@ class Stage {
     const tables = this.#tables
     const row = <Rest>(name: string, rest: Rest) => {
       const id = this.#newId()
-      return { key: id, record: { id, name, labels: {}, createdAtMs: 0, updatedAtMs: 0, version: 0, ...rest } }
+      return {
+        key: id,
+        record: { id, name, labels: {}, createdAtMs: 0, updatedAtMs: 0, version: 0, ...inNamespace(this.#namespace), ...rest },
+      }
     }
     for (const name of secrets.map((use) => (typeof use === 'string' ? use : use.secret)))
-      if (!tables.secretByName(name)) tables.write({ kind: 'secret', ...row(name, { sealed: new Uint8Array() }) })
+      if (!tables.secretByName(name, this.#namespace))
+        tables.write({ kind: 'secret', ...row(name, { sealed: new Uint8Array() }) })
     for (const name of configs.map((use) => (typeof use === 'string' ? use : use.config)))
-      if (!tables.configByName(name)) tables.write({ kind: 'config', ...row(name, { data: new Uint8Array() }) })
-    for (const name of networks) if (!tables.networkByName(name)) tables.write({ kind: 'network', ...row(name, {}) })
+      if (!tables.configByName(name, this.#namespace)) tables.write({ kind: 'config', ...row(name, { data: new Uint8Array() }) })
+    for (const name of networks)
+      if (!tables.networkByName(name, this.#namespace)) tables.write({ kind: 'network', ...row(name, {}) })
   }
 
   *play(spec: ServiceSpec): Generator<void, ServicePlan> {
     const tables = this.#tables
-    const was = tables.serviceByName(spec.name)
+    const was = tables.serviceByName(spec.name, this.#namespace)
     const id = was?.id ?? this.#newId()
     if (was !== undefined) refuseUpdateOverBudget(tables, was, spec)
     // The plan assumes that dependencies become ready and that the pre-deploy task succeeds.
     const { dependsOn: _dependsOn, preDeploy: _preDeploy, ...ungated } = spec
-    this.#apply([{ op: was ? 'service.update' : 'service.create', id, spec: ungated }, ...newDeploy(tables, id, spec)])
+    const write: Op = was
+      ? { op: 'service.update', id, spec: ungated }
+      : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
+    this.#apply([write, ...newDeploy(tables, id, spec)])
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log)
     const unplaced = unplacedOf(tables, id, report)

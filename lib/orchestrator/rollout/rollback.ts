@@ -1,11 +1,10 @@
 /** Builds the operation that restores a kept version. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
-import { idsIn } from '../../store/nouns/service/ops.js'
+import { resolveIn } from '../../store/nouns/service/ops.js'
 import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'
 
@@ -51,7 +50,7 @@ function defaultTarget(view: View, service: Service): number | undefined {
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
   const spec = restoredSpec(view, service, rollback.to)
   try {
-    claimPorts(view, service.id, resolveServiceSpec(spec, idsIn(view)).resolved)
+    claimPorts(view, service.id, resolveIn(view, service.namespace, spec).resolved)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${error.message}`

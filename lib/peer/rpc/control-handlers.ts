@@ -25,10 +25,16 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
   return async (value, context) => {
     const { identity, link } = context
     const envelope = read(callEnvelopeSchema, value)
-    const { params, requestId, deadlineMs, forwarded } = envelope
+    const { params, requestId, deadlineMs, forwarded, namespace } = envelope
     const own = manager()
     const signal = isBrief && own?.leading ? undefined : context.signal
-    const head = { requestId, deadlineMs, principal: principalOf(identity, link.remote, envelope), ...(signal && { signal }) }
+    const head = {
+      requestId,
+      deadlineMs,
+      namespace,
+      principal: principalOf(identity, link.remote, envelope),
+      ...(signal && { signal }),
+    }
     const answer = await gate.call(forwarded ? 'forwarded' : 'link', verb, params, head)
     if (token === undefined || identity.role !== 'operator' || own === undefined) return answer
     // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
@@ -44,6 +50,9 @@ function streamHandler(verb: StreamVerb, { gate }: ControlHandlerWorld): RpcHand
   return (value, { identity, link, signal }) => {
     const envelope = read(streamEnvelopeSchema, value)
     const principal = principalOf(identity, link.remote, envelope)
-    return gate.stream(envelope.forwarded ? 'forwarded' : 'link', verb, envelope.params, signal, principal)
+    return gate.stream(envelope.forwarded ? 'forwarded' : 'link', verb, envelope.params, signal, {
+      principal,
+      namespace: envelope.namespace,
+    })
   }
 }

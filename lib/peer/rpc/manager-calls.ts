@@ -43,8 +43,8 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
       const options = { deadlineMs, channel: channelOf(verb), ...(signal && { signal }) }
       return (await pool.call(to, methodOf(verb), callEnvelope(params, head, 'forwarded'), options)) as never
     },
-    forwardStream: (to, verb, params, signal, principal) =>
-      pool.stream(to, methodOf(verb), streamEnvelope(params, principal, 'forwarded'), { ...(signal && { signal }) }) as never,
+    forwardStream: (to, verb, params, signal, head) =>
+      pool.stream(to, methodOf(verb), streamEnvelope(params, head, 'forwarded'), { ...(signal && { signal }) }) as never,
   }
 }
 

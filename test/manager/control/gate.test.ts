@@ -29,7 +29,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
     (at: string) =>
     async (_: string, params: unknown, { principal }: CallHead) => ({ at, params, principal })
   const stream = (at: string) =>
-    async function* (_: string, params: unknown, _signal: unknown, principal: Principal) {
+    async function* (_: string, params: unknown, _signal: unknown, { principal }: CallHead) {
       yield { at, params, principal }
     }
   const caller = (at: string) => ({ call: call(at), stream: stream(at) }) as unknown as ControlCaller
@@ -48,7 +48,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
 
 async function pass(gate: Gate, origin: Origin, verb: AnyVerb, params: unknown, principal: Principal): Promise<Arrival> {
   if (!isStream(verb)) return (await gate.call(origin, verb, params, { ...head, principal })) as unknown as Arrival
-  return (await gate.stream(origin, verb, params, undefined, principal).next()).value
+  return (await gate.stream(origin, verb, params, undefined, { principal }).next()).value
 }
 
 t.test('from every origin, every verb and stream refuses the roles that it does not name, and bad parameters', async (t) => {
@@ -109,7 +109,7 @@ t.test('only a manager vouches for another caller', async (t) => {
   const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9' }
   const envelopes = [
     read(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
-    read(streamEnvelopeSchema, streamEnvelope({}, principal, 'forwarded')),
+    read(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
   ]
   for (const said of envelopes) {
     t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', said), principal)

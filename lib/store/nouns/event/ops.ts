@@ -11,7 +11,14 @@ export const eventOps = {
       level: 3,
       fields: {
         events: array(
-          object({ kind: oneOf(...eventKinds), action: string, name: string, detail: string, lines: optional(array(string)) }),
+          object({
+            kind: oneOf(...eventKinds),
+            action: string,
+            name: string,
+            detail: string,
+            lines: optional(array(string)),
+            namespace: optional(string),
+          }),
         ),
       },
     },

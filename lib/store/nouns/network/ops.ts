@@ -1,6 +1,7 @@
 /** The operations on networks. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { inNamespace } from '../../../model/namespace.js'
 import {
   checkNetworkName,
   defaultNetwork,
@@ -12,22 +13,30 @@ import { anything, optional, type Reader, record, string } from '../../../wire/d
 import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 
 export const networkOps = {
   'network.create': operation(
     {
       level: 1,
-      fields: { id: string, name: string, labels: record(string), engine: optional(record(anything) as Reader<EngineNetwork>) },
+      fields: {
+        id: string,
+        name: string,
+        labels: record(string),
+        engine: optional(record(anything) as Reader<EngineNetwork>),
+        namespace: optional(string),
+      },
     },
-    (draft, { id, name, labels, engine }) => {
+    (draft, { id, name, labels, engine, namespace }) => {
       const { tables } = draft
+      checkNamespace(tables, namespace)
       if (tables.network(id) !== undefined)
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
-      if (tables.networkByName(checkNetworkName(name)) !== undefined) {
+      if (tables.networkByName(checkNetworkName(name), namespace) !== undefined) {
         const words = `network ${name} exists already; use it, or choose another name`
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
       }
-      const size = [...tables.networks()].length
+      const size = tables.networkCount()
       if (size >= networksOfClusterMax) {
         const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
         throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'networks', size: size + 1, limit: networksOfClusterMax })
@@ -37,18 +46,19 @@ export const networkOps = {
         name,
         labels: mergeLabels({}, labels),
         ...(engine && { engine }),
+        ...inNamespace(namespace),
         createdAtMs: draft.atMs,
         updatedAtMs: draft.atMs,
         version: draft.version,
       }
       draft.write({ kind: 'network', key: id, record })
     },
-    needOfEngine,
+    (op) => needOfNamespace(op) ?? needOfEngine(op),
   ),
   /** Refused while a service's spec uses the network. */
   'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
     const network = draft.tables.network(id) ?? missing('network', id)
-    if (id === defaultNetwork.id) {
+    if (network.name === defaultNetwork.name) {
       const words = 'network default cannot be removed: services that name no network belong to it'
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default' })
     }

@@ -30,19 +30,27 @@ export const networks = noun({
   open() {
     const table = new NamedTable<Network>(({ name }) => name)
     table.put(defaultNetwork.id, defaultNetwork)
+    const ofNamespaces = new Set<string>()
     return {
       tables: {
         network: {
           get: (id) => table.get(id),
-          put: (id, record) => table.put(id, record),
+          put(id, record) {
+            if (record?.namespace !== undefined && record.name === defaultNetwork.name) ofNamespaces.add(id)
+            else ofNamespaces.delete(id)
+            table.put(id, record)
+          },
           rows: (kind) => [...table.rows(kind)].filter(({ record }) => record !== defaultNetwork),
         },
       },
       view: {
         network: (id: string) => table.get(id),
-        networkByName: (name: string) => table.byName(name),
+        networkByName: (name: string, namespace?: string) => table.byName(name, namespace),
         /** Includes the default network. */
         networks: () => table.values(),
+        networksIn: (namespace: string) => table.valuesIn(namespace),
+        /** Leaves out the networks that come with namespaces. */
+        networkCount: () => table.size - ofNamespaces.size,
       },
     }
   },

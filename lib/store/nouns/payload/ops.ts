@@ -1,22 +1,25 @@
 /** The operations on secrets and configs. Secret values stay sealed. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { inNamespace } from '../../../model/namespace.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../model/payload.js'
 import { checkSealed } from '../../../model/secret.js'
-import { bytes, record, string } from '../../../wire/decode.js'
+import { bytes, optional, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 
 export const payloadOps = {
   /** The leader sealed the value for this id, so the log never holds the plaintext. */
   'secret.create': operation(
-    { level: 1, fields: { id: string, name: string, labels: record(string), sealed: bytes } },
+    { level: 1, fields: { id: string, name: string, labels: record(string), sealed: bytes, namespace: optional(string) } },
     (draft, op) => {
-      const { id, name, labels, ...dates } = newHead(draft, 'secret', op)
-      draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...dates } })
+      const { id, name, labels, ...rest } = newHead(draft, 'secret', op)
+      draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
     },
+    needOfNamespace,
   ),
   /** Only labels may change. A null value removes a label. */
   'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
@@ -29,11 +32,12 @@ export const payloadOps = {
     draft.write({ kind: 'secret', key: id, record: undefined })
   }),
   'config.create': operation(
-    { level: 1, fields: { id: string, name: string, labels: record(string), data: bytes } },
+    { level: 1, fields: { id: string, name: string, labels: record(string), data: bytes, namespace: optional(string) } },
     (draft, op) => {
-      const { id, name, labels, ...dates } = newHead(draft, 'config', op)
-      draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...dates } })
+      const { id, name, labels, ...rest } = newHead(draft, 'config', op)
+      draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
     },
+    needOfNamespace,
   ),
   /** Only labels may change. A null value removes a label. */
   'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
@@ -50,15 +54,16 @@ export const payloadOps = {
 function newHead(
   { tables, atMs, version }: Draft,
   kind: PayloadKind,
-  { id, name, labels }: Pick<PayloadHead, 'id' | 'name' | 'labels'>,
+  { id, name, labels, namespace }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace'>,
 ): PayloadHead {
+  checkNamespace(tables, namespace)
   if (tables.payload(kind, id) !== undefined)
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `${kind} id ${id} exists already`, { kind, name: id })
-  if (tables.payloadByName(kind, checkPayloadName(name)) !== undefined) {
+  if (tables.payloadByName(kind, checkPayloadName(name), namespace) !== undefined) {
     const words = `${kind} ${name} exists already, and its value never changes; give the new value another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
   }
-  return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version }
+  return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version, ...inNamespace(namespace) }
 }
 
 function relabelled<Payload extends PayloadHead>(

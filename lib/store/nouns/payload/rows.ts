@@ -5,11 +5,11 @@ import type { PayloadHead, PayloadKind } from '../../../model/payload.js'
 import type { Secret } from '../../../model/secret.js'
 import { bytes, string } from '../../../wire/decode.js'
 import { resealed, unchanged, unsealed, withRaisedVersion } from '../../backup-rule.js'
-import { count, fields, labels, plain, text } from '../../forms.js'
+import { count, labels, openFields, plain, text } from '../../forms.js'
 import { NamedTable } from '../../named-table.js'
 import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
 
-const secretForm = fields<Secret>({
+const secretForm = openFields<Secret>({
   id: text,
   name: text,
   labels,
@@ -19,7 +19,7 @@ const secretForm = fields<Secret>({
   version: count,
 })
 
-const configForm = fields<Config>({
+const configForm = openFields<Config>({
   id: text,
   name: text,
   labels,
@@ -56,13 +56,16 @@ export const payloads = noun({
       tables,
       view: {
         secret: (id: string) => tables.secret.get(id),
-        secretByName: (name: string) => tables.secret.byName(name),
+        secretByName: (name: string, namespace?: string) => tables.secret.byName(name, namespace),
         secrets: () => tables.secret.values(),
+        secretsIn: (namespace: string) => tables.secret.valuesIn(namespace),
         config: (id: string) => tables.config.get(id),
-        configByName: (name: string) => tables.config.byName(name),
+        configByName: (name: string, namespace?: string) => tables.config.byName(name, namespace),
         configs: () => tables.config.values(),
+        configsIn: (namespace: string) => tables.config.valuesIn(namespace),
         payload: (kind: PayloadKind, id: string): PayloadHead | undefined => tables[kind].get(id),
-        payloadByName: (kind: PayloadKind, name: string): PayloadHead | undefined => tables[kind].byName(name),
+        payloadByName: (kind: PayloadKind, name: string, namespace?: string): PayloadHead | undefined =>
+          tables[kind].byName(name, namespace),
       },
     }
   },

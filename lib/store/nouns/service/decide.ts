@@ -3,13 +3,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { refuseCycle } from '../../../model/check-order.js'
 import { levelOf } from '../../../model/level.js'
-import { resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
 import { haveSameVersion } from '../../../model/spec-change.js'
 import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
 import { packSpec } from './forms.js'
-import { changedSince, idsIn, renamed } from './ops.js'
+import { changedSince, renamed, resolveIn } from './ops.js'
 
 type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 
@@ -20,14 +19,15 @@ type OpOf<Name extends Op['op']> = Extract<Op, { op: Name }>
 export function decide(view: View, ops: readonly Op[]): readonly Op[] {
   if (levelOf(view.cluster) < 2 || !ops.some(({ op }) => op === 'service.create' || op === 'service.update')) return ops
   return ops.flatMap((op) => {
-    if (op.op === 'service.create' || op.op === 'service.update') refuseCycle(op.spec, (name) => view.serviceByName(name)?.spec)
-    if (op.op === 'service.create') return decideCreate(view, op)
-    return op.op === 'service.update' ? decideUpdate(view, op) : op
+    if (op.op !== 'service.create' && op.op !== 'service.update') return op
+    const namespace = op.op === 'service.create' ? op.namespace : view.service(op.id)?.namespace
+    refuseCycle(op.spec, (name) => view.serviceByName(name, namespace)?.spec)
+    return op.op === 'service.create' ? decideCreate(view, op) : decideUpdate(view, op)
   })
 }
 
-function decideCreate(view: View, { id, spec: given }: OpOf<'service.create'>): Op {
-  const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
+function decideCreate(view: View, { id, spec: given, namespace }: OpOf<'service.create'>): Op {
+  const { spec, resolved } = resolveIn(view, namespace, given)
   return { op: 'service.write', id, spec, resolved: packSpec(resolved), isNewSpec: true }
 }
 
@@ -36,7 +36,7 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-  const { spec, resolved } = resolveServiceSpec(given, idsIn(view))
+  const { spec, resolved } = resolveIn(view, was.namespace, given)
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]
@@ -57,9 +57,9 @@ function withoutEnv(resolved: ResolvedServiceSpec): ResolvedServiceSpec {
 }
 
 /** Resolves the stored spec, without variables, by this release's rules. A changed default then does not count as an update. */
-function resolvedToday(view: View, { id, spec, specVersion }: Service): ResolvedServiceSpec | undefined {
+function resolvedToday(view: View, { id, spec, specVersion, namespace }: Service): ResolvedServiceSpec | undefined {
   try {
-    return resolveServiceSpec({ ...spec, task: { ...spec.task, env: {} } }, idsIn(view)).resolved
+    return resolveIn(view, namespace, { ...spec, task: { ...spec.task, env: {} } }).resolved
   } catch {
     return view.spec(id, specVersion) // the spec was valid when stored, but this release refuses it
   }

@@ -26,14 +26,17 @@ export function refuseTakenRoutes(view: Services, id: string, { name, routes }: 
   throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
 }
 
-/** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. */
+/** The PEM text of a route's certificate and key. Undefined without `tls`, and while a secret is missing. ACME's secrets are the cluster's, and lie in `default`. */
 export function pemOf(
   view: Pick<View, 'secretByName'>,
   route: ResolvedRoute,
+  namespace: string | undefined,
   open: (id: string) => Uint8Array | undefined,
 ): string | undefined {
   const names = route.tls === 'acme' ? [acmeSecretName(route.host)] : secretsOfRoutes([route])
-  const values = names.map((name) => view.secretByName(name)).map((secret) => secret && open(secret.id))
+  const values = names
+    .map((name) => view.secretByName(name, route.tls === 'acme' ? undefined : namespace))
+    .map((secret) => secret && open(secret.id))
   if (values.length === 0 || values.includes(undefined)) return undefined
   return values.map((value) => new TextDecoder().decode(value)).join('\n')
 }

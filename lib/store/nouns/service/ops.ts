@@ -1,8 +1,10 @@
 /** The operations on services. Pure. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { remembered } from '../../../model/ensure.js'
 import { secretsOfRoutes } from '../../../model/http-route.js'
+import { inNamespace } from '../../../model/namespace.js'
 import type { PayloadKind } from '../../../model/payload.js'
 import { type IdFinder, resolveServiceSpec } from '../../../model/resolve-service.js'
 import type { RollbackCause } from '../../../model/rollout.js'
@@ -14,6 +16,7 @@ import { anything, array, boolean, natural, object, oneOf, optional, type Reader
 import type { Draft } from '../../draft.js'
 import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
@@ -34,12 +37,12 @@ const rollback = optional(object({ to: natural, failure: optional(string), faile
 
 export const serviceOps = {
   'service.create': operation(
-    { level: 1, fields: { id: string, spec } },
-    (draft, { id, spec: given }) => {
-      const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+    { level: 1, fields: { id: string, spec, namespace: optional(string) } },
+    (draft, { id, spec: given, namespace }) => {
+      const { spec, resolved } = resolveIn(draft.tables, namespace, given)
       addService(draft, id, spec, resolved)
     },
-    ({ spec }) => needOfSpec(spec),
+    (op) => needOfNamespace(op) ?? needOfSpec(op.spec),
   ),
   /** Only a changed task, placement or restart policy is a new spec version; scaling and labels are not. */
   'service.update': operation(
@@ -47,7 +50,7 @@ export const serviceOps = {
     (draft, { id, spec: given, ifVersion, rollback }) => {
       const was = serviceOf(draft, id)
       if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-      const { spec, resolved } = resolveServiceSpec(given, idsIn(draft.tables))
+      const { spec, resolved } = resolveIn(draft.tables, was.namespace, given)
       if (spec.name !== was.spec.name) throw renamed(was, spec.name)
       if (rollback === undefined && isDeepStrictEqual(spec, was.spec)) return
       const old = draft.tables.spec(id, was.specVersion)
@@ -132,20 +135,25 @@ export const serviceOps = {
   'service.retire': operation({ level: 3, fields: { id: string } }, retireService),
   /** Adds to what `services.ensure` remembers of a service. The service keeps its version, because its spec does not change. */
   'service.ensured': operation(
-    { level: 3, fields: { name: string, ensured: object({ digests: array(string), replicas: natural }) } },
-    (draft, { name, ensured }) => {
-      const was = serviceOf(draft, draft.tables.serviceByName(name)?.id ?? name)
+    {
+      level: 3,
+      fields: { name: string, ensured: object({ digests: array(string), replicas: natural }), namespace: optional(string) },
+    },
+    (draft, { name, ensured, namespace }) => {
+      const was = serviceOf(draft, draft.tables.serviceByName(name, namespace)?.id ?? name)
       draft.write({ kind: 'service', key: was.id, record: { ...was, ensured: remembered(was.ensured, ensured) } })
     },
   ),
 }
 
 function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+  const { namespace } = resolved.task
+  checkNamespace(draft.tables, namespace)
   // A removed service's id is taken for as long as its tasks remain.
   if (draft.tables.service(id) !== undefined || draft.tables.taskCountOfService(id) > 0) {
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service id ${id} exists already`, { kind: 'service', name: id })
   }
-  if (draft.tables.serviceByName(spec.name) !== undefined) {
+  if (draft.tables.serviceByName(spec.name, namespace) !== undefined) {
     const words = `service ${spec.name} exists already; update it, or choose another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: spec.name })
   }
@@ -161,20 +169,25 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     ensured: undefined,
     scheduledAtMs: undefined,
     preDeployedVersion: undefined,
+    ...inNamespace(namespace),
   }
   draft.write({ kind: 'service', key: id, record })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
 }
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
-function refuseMissing({ tables }: Draft, { routes, task: { secrets, configs, networks } }: ResolvedServiceSpec): void {
+function refuseMissing(
+  { tables }: Draft,
+  { routes, task: { secrets, configs, networks, namespace } }: ResolvedServiceSpec,
+): void {
   const missing = (kind: PayloadKind | 'network', ref: string): SkeinError =>
     new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none any more; create it before the service that uses it`, {
       kind,
       ref,
     })
   for (const { id, target } of secrets) if (tables.secret(id) === undefined) throw missing('secret', target)
-  for (const name of secretsOfRoutes(routes)) if (tables.secretByName(name) === undefined) throw missing('secret', name)
+  for (const name of secretsOfRoutes(routes))
+    if (tables.secretByName(name, namespace) === undefined) throw missing('secret', name)
   for (const { id, target } of configs) if (tables.config(id) === undefined) throw missing('config', target)
   for (const { id, name } of networks) if (tables.network(id) === undefined) throw missing('network', name)
 }
@@ -249,19 +262,19 @@ function serviceOf(draft: Draft, id: string): Service {
   })
 }
 
-/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND if a spec names a missing secret, config or network */
-export function idsIn(tables: Pick<View, 'networkByName' | 'secretByName' | 'configByName'>): IdFinder {
-  const finders = {
-    network: (name: string) => tables.networkByName(name),
-    secret: (name: string) => tables.secretByName(name),
-    config: (name: string) => tables.configByName(name),
-  }
-  return (kind, name) => {
-    const found = finders[kind](name)
+/**
+ * Resolves a spec among the secrets, configs and networks of a namespace.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
+ */
+export function resolveIn(view: View, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
+  const idOf: IdFinder = (kind, name) => {
+    const found = kind === 'network' ? view.networkByName(name, namespace) : view.payloadByName(kind, name, namespace)
     if (found !== undefined) return found.id
+    checkNamespace(view, namespace)
     const words = `${kind} ${name}: there is none; create it before the service that uses it`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: name })
   }
+  return resolveServiceSpec(spec, idOf, namespace)
 }
 
 export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {

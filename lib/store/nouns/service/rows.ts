@@ -36,8 +36,10 @@ export const services = noun({
       tables: { service, spec },
       view: {
         service: (id: string) => service.get(id),
-        serviceByName: (name: string) => service.byName(name),
+        serviceByName: (name: string, namespace?: string) => service.byName(name, namespace),
+        /** The services of all namespaces. */
         services: () => service.values(),
+        servicesIn: (namespace: string) => service.valuesIn(namespace),
         /** The spec a task was made from, defaults filled in; kept while a task refers to it. */
         spec: (id: string, specVersion: number) => spec.get(specKey(id, specVersion)),
       },

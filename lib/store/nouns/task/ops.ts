@@ -5,6 +5,7 @@ import type { TaskObservation } from '../../../model/command.js'
 import { changesHealth } from '../../../model/health.js'
 import { levelOf } from '../../../model/level.js'
 import { replicasMax } from '../../../model/mode.js'
+import { inNamespace } from '../../../model/namespace.js'
 import { canAdvance, isTerminal, rank, type Task, taskStates, waitingMessage } from '../../../model/task.js'
 import { dataWords } from '../../../model/volume.js'
 import { array, integer, natural, number, object, oneOf, optional, string } from '../../../wire/decode.js'
@@ -41,7 +42,8 @@ export const taskOps = {
       if (desired !== 'ready' && desired !== 'running') {
         throw badOption('desired', `desired ${desired}: expected ready or running for a new task`, desired)
       }
-      if (draft.tables.service(service) === undefined) {
+      const owner = draft.tables.service(service)
+      if (owner === undefined) {
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${service}: was removed`, { kind: 'service', ref: service })
       }
       if (draft.tables.spec(service, specVersion) === undefined) {
@@ -69,6 +71,7 @@ export const taskOps = {
           observedAtMs: draft.atMs,
           version: draft.version,
           pinnedNode: op.pinnedNode,
+          ...inNamespace(owner.namespace),
         }
         draft.write({ kind: 'slot', key: slotKey(service, slot), record: generation })
         draft.write({ kind: 'task', key: handle, record })

@@ -68,6 +68,7 @@ export const tasks = noun({
         tasksOfNode: (node: string): Iterable<Task> => index.ofNode(node),
         /** Ids of services that have or had tasks, ascending. Includes removed services that still have tasks. */
         servicesOfTasks: (): Iterable<string> => index.services(),
+        servicesOfTasksIn: (namespace: string): Iterable<string> => index.servicesIn(namespace),
         /** Per node, the number of the service's tasks whose observed and desired states are both `running`. */
         runningOfService: (service: string) => index.runningOfService(service),
         /** Live counts over a service's tasks. */

@@ -1,4 +1,5 @@
 /** Indexes tasks by handle, by (service, slot, generation) and by node. Pure. */
+import { namespaceOf } from '../../../model/namespace.js'
 import { parseTaskId, type Task } from '../../../model/task.js'
 import { SortedTable } from '../../sorted-table.js'
 import { type Census, CensusTaker, type Share } from './census.js'
@@ -36,6 +37,8 @@ export class TaskIndex {
   readonly #byService = new SortedTable<Places>()
   readonly #byNode = new Map<string, NodeTasks>()
   readonly #shares = new Map<string, Set<Share>>()
+  /** The ids of the services that have tasks. */
+  readonly #byNamespace = new Map<string, Set<string>>()
 
   get size(): number {
     return this.#byHandle.size
@@ -61,7 +64,7 @@ export class TaskIndex {
     if (was === undefined) {
       const after = tasks.findIndex((other) => other.generation > task.generation)
       tasks.splice(after === -1 ? tasks.length : after, 0, task)
-      places.tasks++
+      if (places.tasks++ === 0) this.#enterNamespace(task)
       add(places.bySpec, task.specVersion, 1)
     } else {
       tasks[tasks.indexOf(was)] = task
@@ -84,7 +87,7 @@ export class TaskIndex {
     places.census.before(tasks)
     tasks.splice(tasks.indexOf(task), 1)
     places.census.after(task.slot, tasks, task, undefined)
-    places.tasks--
+    if (--places.tasks === 0) this.#leaveNamespace(task)
     add(places.bySpec, task.specVersion, -1)
     countRunning(places, task, -1)
     this.#leaveNode(task)
@@ -106,6 +109,11 @@ export class TaskIndex {
   /** Ids of services that have a slot, ascending. Includes removed services that still have tasks. */
   *services(): Generator<string> {
     yield* this.#byService.keys()
+  }
+
+  /** Ids of the namespace's services that have tasks, ascending. Includes removed services. */
+  servicesIn(namespace: string): readonly string[] {
+    return [...(this.#byNamespace.get(namespace) ?? [])].sort()
   }
 
   /** Deletes and returns all generation counters of a service without tasks. One step is faster than deleting each slot. */
@@ -213,6 +221,16 @@ export class TaskIndex {
     places.slots[number - 1] = undefined
     places.used--
     if (places.used === 0) this.#byService.delete(service)
+  }
+
+  #enterNamespace(task: Task): void {
+    const namespace = namespaceOf(task)
+    this.#byNamespace.set(namespace, (this.#byNamespace.get(namespace) ?? new Set<string>()).add(task.service))
+  }
+
+  #leaveNamespace(task: Task): void {
+    const services = this.#byNamespace.get(namespaceOf(task))
+    if (services?.delete(task.service) && services.size === 0) this.#byNamespace.delete(namespaceOf(task))
   }
 
   #enterNode(task: Task): void {

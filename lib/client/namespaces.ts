@@ -1,0 +1,34 @@
+import { invalidOption, refuseUnknown } from '../contract/call-options.js'
+import type { ControlCaller } from '../contract/control.js'
+import type { Namespaces } from '../contract/namespaces.js'
+import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
+import { type Calls, filterOf, shownKeys } from './calls.js'
+
+export function namespacesOver({ call }: Calls): Namespaces {
+  return {
+    async create(spec, o) {
+      refuseUnknown('namespaces.create', spec, ['name', 'labels'], shownKeys)
+      const { name, labels = {} } = spec
+      return await call('namespaces.create', { name, labels }, o)
+    },
+    get: (name, o) => call('namespaces.get', { name }, o),
+    list: async (filter = {}, o) => await call('namespaces.list', { filter: filterOf('namespaces.list', filter) }, o),
+    async update(name, change, o) {
+      refuseUnknown('namespaces.update', change, ['labels'])
+      return await call('namespaces.update', { name, labels: change.labels ?? {} }, o)
+    },
+    remove: async (name, o) => void (await call('namespaces.remove', { name }, o)),
+  }
+}
+
+/** Makes the calls in a namespace, except those that name their own. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function callerIn(namespace: string, caller: ControlCaller): ControlCaller {
+  if (typeof namespace !== 'string' || (namespace !== allNamespaces && !namespaceForm.test(namespace)))
+    throw invalidOption('namespace', `namespace ${JSON.stringify(namespace)}: expected ${namespaceWords}`, namespace)
+  const { stopping } = caller
+  return {
+    ...(stopping && { stopping }),
+    call: (verb, params, head) => caller.call(verb, params, { namespace, ...head }),
+    stream: (verb, params, signal, head) => caller.stream(verb, params, signal, { namespace, ...head }),
+  }
+}

@@ -1,0 +1,60 @@
+/** The verbs about namespaces. */
+
+import { SkeinError } from '../../base/errors.js'
+import type { Namespace, namespaceVerbs } from '../../contract/namespaces.js'
+import { homeOf } from '../../contract/principal.js'
+import { checkLabels } from '../../model/check-node.js'
+import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/namespace.js'
+import { findNamespace } from '../../store/nouns/namespace/queries.js'
+import type { View } from '../../store/view.js'
+import { byName, fits } from './filter.js'
+import type { Handlers } from './handlers.js'
+import { idFrom } from './object-id.js'
+import { refuseForeign } from './sight.js'
+import type { Writer } from './writer.js'
+
+export function namespaceHandlers(view: () => View, { submit, once }: Writer): Handlers<keyof typeof namespaceVerbs> {
+  const recordOf = (name: string): NamespaceRecord =>
+    name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
+  return {
+    'namespaces.create': async ({ name, labels }, context) => {
+      const id = idFrom(context.requestId)
+      await submit([{ op: 'namespace.create', id, name: checkNamespaceName(name), labels: checkLabels(labels) }], context)
+      return present(recordOf(name))
+    },
+    'namespaces.get': async ({ name }, { principal }) => {
+      refuseForeign(principal, name, 'namespaces.get')
+      return present(recordOf(name))
+    },
+    'namespaces.list': async ({ filter }, { principal }) => {
+      const home = homeOf(principal)
+      const all = home === undefined ? [defaultOf(view()), ...view().namespaces()] : [recordOf(home)]
+      const found = all.filter((each) => fits(each, filter)).sort(byName)
+      return { items: found.map(present), version: view().version, stale: false }
+    },
+    'namespaces.update': async ({ name, labels }, context) => {
+      refuseDefault(name, 'changed')
+      await submit([{ op: 'namespace.update', name, labels }], context)
+      return present(recordOf(name))
+    },
+    'namespaces.remove': async ({ name }, context) => {
+      refuseDefault(name, 'removed')
+      return await once(context, () => submit([{ op: 'namespace.remove', name }], context))
+    },
+  }
+}
+
+function defaultOf(view: View): NamespaceRecord {
+  const atMs = view.cluster?.createdAtMs ?? 0
+  return { id: defaultNamespace, name: defaultNamespace, labels: {}, createdAtMs: atMs, updatedAtMs: atMs, version: 0 }
+}
+
+function present({ id, name, labels, version, createdAtMs, updatedAtMs }: NamespaceRecord): Namespace {
+  return { id, name, labels, version, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
+}
+
+function refuseDefault(name: string, done: 'changed' | 'removed'): void {
+  if (name !== defaultNamespace) return
+  const words = `namespace default cannot be ${done}: it has no wall and no quota, and holds all that names no namespace`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })
+}

@@ -1,0 +1,57 @@
+/** A namespace holds one team's objects. Records of `default` name no namespace, so they keep the bytes of earlier releases. */
+
+import { check, text } from './validate.js'
+
+export const defaultNamespace = 'default'
+/** In place of a name: every namespace that the caller may see. For reads only. */
+export const allNamespaces = '*'
+export const namespacesLevel = 5
+export const namespacesMax = 10_000
+
+/** A DNS label without capitals, so that a name fits into host names and into the names of an engine's objects. */
+export const namespaceForm = /^(?=.{1,40}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
+export const namespaceWords = '1 to 40 small letters, digits and -, first and last a letter or digit'
+const nameSchema = text(namespaceForm, namespaceWords)
+
+/** A record that belongs to a namespace. */
+export interface InNamespace {
+  /** Absent in `default`. */
+  readonly namespace?: string
+}
+
+/** The replicated record. Its id is also the id of the namespace's network `default`. */
+export interface Namespace {
+  readonly id: string
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly createdAtMs: number
+  readonly updatedAtMs: number
+  readonly version: number
+}
+
+export function namespaceOf({ namespace }: { readonly namespace?: string | undefined }): string {
+  return namespace ?? defaultNamespace
+}
+
+/** The field to spread into a record or an operation. */
+export function inNamespace(namespace: string | undefined): InNamespace | undefined {
+  return namespace === undefined || namespace === defaultNamespace ? undefined : { namespace }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkNamespaceName(value: unknown, path = 'name'): string {
+  return check(nameSchema, value, path)
+}
+
+/** What one call may see. Names are always looked up in `namespace`. */
+export interface Sight {
+  readonly namespace: string
+  /** Lists and ids reach every namespace. */
+  readonly seesAll?: true
+  /** Lists and ids also reach the tasks on this node, which that node has to run anyway. */
+  readonly node?: string | undefined
+}
+
+export function sees({ namespace, seesAll, node }: Sight, record: InNamespace & { readonly node?: string | undefined }): boolean {
+  return namespaceOf(record) === namespace || seesAll === true || (node !== undefined && record.node === node)
+}

@@ -1,0 +1,36 @@
+/** Looks namespaces up, and says what they hold. Pure. */
+import { SkeinError } from '../../../base/errors.js'
+import { defaultNetwork } from '../../../model/network.js'
+import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel } from '../../../model/namespace.js'
+import type { Need } from '../../operation.js'
+import type { View } from '../../view.js'
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+export function findNamespace(view: Pick<View, 'namespace'>, name: string): Namespace {
+  const found = view.namespace(name)
+  if (found !== undefined) return found
+  const words = `namespace ${name}: there is none; the cluster's admin creates it with skein namespace create ${name}`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: name })
+}
+
+/** Every operation that creates something checks this, because the namespace may have been removed since the call began. */
+export function checkNamespace(view: Pick<View, 'namespace'>, namespace: string | undefined): void {
+  if (namespace !== undefined && namespace !== defaultNamespace) findNamespace(view, namespace)
+}
+
+/** For the `needs` of an operation with an optional `namespace`. */
+export function needOfNamespace({ namespace }: InNamespace): Need | undefined {
+  return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: namespacesLevel }
+}
+
+/** The names of what keeps a namespace from being removed, by sort. Each noun that belongs to namespaces has a line. */
+export function contentsOf(view: View, namespace: string): Readonly<Record<string, readonly string[]>> {
+  const names = (records: Iterable<{ readonly name: string }>) => Array.from(records, ({ name }) => name)
+  return {
+    services: Array.from(view.servicesIn(namespace), ({ spec }) => spec.name),
+    'removed services whose tasks still stop': [...view.servicesOfTasksIn(namespace)].filter((id) => !view.service(id)),
+    secrets: names(view.secretsIn(namespace)),
+    configs: names(view.configsIn(namespace)),
+    networks: names(view.networksIn(namespace)).filter((name) => name !== defaultNetwork.name),
+  }
+}
