@@ -50,6 +50,7 @@ export const authorityVerbs = {
     result: returns<string>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
     token: 'shown',
   }),
@@ -59,6 +60,7 @@ export const authorityVerbs = {
     result: returns<string>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
     token: 'replaced',
   }),
@@ -68,6 +70,7 @@ export const authorityVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
   'ca.rotate': verb({
@@ -75,6 +78,7 @@ export const authorityVerbs = {
     result: returns<CertificateAuthority>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
 }

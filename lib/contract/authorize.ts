@@ -1,10 +1,11 @@
 /** Says which role may call which method over a link. It reads the declarations; an undeclared method is denied. */
 import { SkeinError } from '../base/errors.js'
+import { type KeyHolder, labelOfKey } from '../model/access-key.js'
 import type { LinkRole } from '../security/index.js'
 import type { CallLane } from './call.js'
 import { type AnyVerb, traitsOf, verbNames } from './control.js'
 import { type Method, peerMethods } from './peers/methods.js'
-import { accesses, type Principal, type Scope } from './principal.js'
+import { accesses, hasRole, type NeededRole, type Principal, type Scope } from './principal.js'
 
 const controlPrefix = 'control.'
 
@@ -25,8 +26,8 @@ export const methods: ReadonlyMap<string, Method & { readonly level?: number }> 
 ])
 
 function methodFor(verb: AnyVerb): Method & { readonly level: number } {
-  const { access, lane, level } = traitsOf(verb)
-  return { scopes: accesses[access], lane, level }
+  const { access, keyRole, lane, level } = traitsOf(verb)
+  return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level }
 }
 
 export function laneOf(method: string): CallLane {
@@ -38,9 +39,28 @@ export function authorize(role: LinkRole, method: string): Scope | SkeinError<'E
   return methods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
 
+/** The refusal for an access key that lacks the role. @param what The verb, or the part of it that needs the role. */
+export function authorizeKey(
+  principal: Principal,
+  verb: AnyVerb,
+  needed: NeededRole = traitsOf(verb).keyRole,
+  what = `call ${verb}`,
+): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
+  const { key } = principal
+  if (key === undefined || hasRole(principal, needed)) return undefined
+  const words = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: key.role, verb: methodOf(verb) })
+}
+
+function remedyFor({ namespace }: KeyHolder, needed: NeededRole): string {
+  if (needed === 'none') return remedies.key
+  if (needed === 'clusterAdmin') return `the key reaches namespace ${namespace} only, and this is for the cluster's admin`
+  return `that needs the role ${needed}, and an admin of namespace ${namespace} can create such a key`
+}
+
 /** Authorizes a method that targets a node. A caller with the scope `own` may only target itself. */
 export function authorizeNode(
-  { role, node }: Principal,
+  { role, node }: Pick<Principal, 'role' | 'node'>,
   method: string,
   named: string | undefined,
 ): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
@@ -90,6 +110,7 @@ const remedies: Readonly<Record<LinkRole, string>> = {
   app:
     'a worker’s directory or join string lets one read and use keys: ask a manager, by --dir of a manager, ' +
     'or by --connect or connect() with the manager’s join string',
+  key: 'this verb is for peers',
   newcomer: 'it has no certificate yet: join first',
   returning: 'its certificate is of a retired root: it must renew it first',
   demoted: 'it was demoted, and its certificate is still a manager’s: it must renew it first',

@@ -23,6 +23,7 @@ export const backupVerbs = {
     effect: 'stream',
     servedBy: 'manager',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 2,
     hidden: 'key',
   }),

@@ -2,6 +2,7 @@
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../model/service.js'
 import type { CallLane } from './call.js'
+import type { NeededRole } from './principal.js'
 
 interface Common<Schema, Params, Result> {
   readonly params: Schema
@@ -13,6 +14,8 @@ interface Common<Schema, Params, Result> {
     | 'operators'
     | (Params extends { readonly ref: string } ? 'ownNode' | 'agents' : never)
     | ('restrictedTo' extends keyof Params ? 'restricted' : never)
+  /** The least role that an access key needs: see `keyRights`. */
+  readonly keyRole: NeededRole
   /** The level of the first release that answers it. The operations that it writes have levels of their own. */
   readonly level: number
   /** Default `other`. A call in the lane `upkeep` also overtakes the link's queue, which large writes may fill for seconds. */

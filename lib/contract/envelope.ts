@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import { parseHostPort } from '../base/host-port.js'
+import { keyRoles } from '../model/access-key.js'
 import { allNamespaces, defaultNamespace, namespaceForm } from '../model/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
@@ -10,9 +11,11 @@ import type { Principal } from './principal.js'
 
 /** A manager that passes a call on vouches for its caller in these fields. From any other sender they are ignored. */
 const vouched = {
-  role: v.optional(v.picklist(certifiedRoles)),
+  role: v.optional(v.picklist([...certifiedRoles, 'key'])),
   by: v.optional(v.pipe(v.string(), v.maxLength(64))),
   who: v.optional(v.pipe(v.string(), v.maxLength(128))),
+  from: v.optional(v.pipe(v.string(), v.maxLength(256))),
+  key: v.optional(v.object({ id: v.string(), name: v.string(), role: v.picklist(keyRoles), namespace: v.optional(v.string()) })),
 }
 
 const namespace = v.optional(v.union([v.literal(allNamespaces), v.pipe(v.string(), v.regex(namespaceForm))]))
@@ -68,10 +71,16 @@ export function isFoundInEveryRelease(namespace: string): boolean {
   return namespace === defaultNamespace || namespace === allNamespaces
 }
 
+/** `key` has no mark, so a release that cannot limit the caller refuses the call. */
 function marked(principal: Principal | undefined): object | undefined {
   if (principal === undefined) return undefined
-  const { role, name } = principal
-  return { 'role?': role, ...(name !== undefined && { 'who?': name }) }
+  const { role, name, from, key } = principal
+  return {
+    'role?': role,
+    ...(name !== undefined && { 'who?': name }),
+    ...(from !== undefined && { 'from?': from }),
+    ...(key && { key }),
+  }
 }
 
 /**
@@ -83,8 +92,12 @@ export function principalOf(
   remote: string,
   said: Pick<ControlEnvelope, keyof typeof vouched>,
 ): Principal {
-  if (role === 'manager') return { role: said.role ?? role, node: said.by, name: said.who ?? node }
-  return role === 'worker' ? { role, node, name: node } : { role, name: `${role} at ${parseHostPort(remote)?.host ?? remote}` }
+  const from = parseHostPort(remote)?.host ?? remote
+  if (role === 'manager') {
+    const { by, who = node, key } = said
+    return { role: said.role ?? role, node: by, name: who, from: said.from ?? from, ...(key && { key }) }
+  }
+  return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
 }
 
 export function channelOf(verb: Verb): 'session' | 'rpc' {

@@ -36,6 +36,7 @@ export const eventVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'restricted',
+    keyRole: 'viewer',
     level: 3,
     isList: true,
   }),

@@ -110,6 +110,7 @@ export const imageVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image. */
@@ -119,6 +120,7 @@ export const imageVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'agents',
+    keyRole: 'none',
     level: 3,
   }),
   'images.progress': verb({
@@ -126,6 +128,7 @@ export const imageVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'agents',
+    keyRole: 'none',
     level: 3,
   }),
   /** `node` is the preferred builder. `registries` are those of the base images. */
@@ -134,6 +137,7 @@ export const imageVerbs = {
     result: returns<Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string }>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'builds.feed': verb({
@@ -141,6 +145,7 @@ export const imageVerbs = {
     result: returns<boolean>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'builds.read': verb({
@@ -149,6 +154,7 @@ export const imageVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'builds.end': verb({
@@ -156,6 +162,7 @@ export const imageVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'registries.login': verb({
@@ -163,6 +170,7 @@ export const imageVerbs = {
     result: returns<Registry & { readonly unchecked?: string }>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
     hidden: 'password',
   }),
@@ -171,6 +179,7 @@ export const imageVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'registries.list': verb({
@@ -179,6 +188,7 @@ export const imageVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
     isList: true,
   }),

@@ -46,6 +46,7 @@ export const logVerbs = {
     effect: 'stream',
     servedBy: 'leader',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
     cursor: (request) => (request.follow ? new LogPosition(request) : undefined),
   }),

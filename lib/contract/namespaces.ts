@@ -51,6 +51,7 @@ export const namespaceVerbs = {
     result: returns<Namespace>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
   'namespaces.get': verb({
@@ -59,6 +60,7 @@ export const namespaceVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'any',
     level: 5,
   }),
   'namespaces.list': verb({
@@ -67,6 +69,7 @@ export const namespaceVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'any',
     level: 5,
     isList: true,
   }),
@@ -75,6 +78,7 @@ export const namespaceVerbs = {
     result: returns<Namespace>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
   'namespaces.remove': verb({
@@ -82,6 +86,7 @@ export const namespaceVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
 }

@@ -129,6 +129,7 @@ export const networkVerbs = {
     result: returns<Network>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'networks.get': verb({
@@ -137,6 +138,7 @@ export const networkVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
   }),
   'networks.list': verb({
@@ -145,6 +147,7 @@ export const networkVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
     isList: true,
   }),
@@ -153,6 +156,7 @@ export const networkVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
 }

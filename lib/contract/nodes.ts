@@ -143,6 +143,7 @@ export const nodeVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
     isList: true,
   }),
@@ -152,6 +153,7 @@ export const nodeVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
   }),
   /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
@@ -160,6 +162,7 @@ export const nodeVerbs = {
     result: returns<Node>(),
     effect: 'write',
     access: 'ownNode',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
   'nodes.label': verb({
@@ -167,6 +170,7 @@ export const nodeVerbs = {
     result: returns<Node>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
   'nodes.role': verb({
@@ -174,6 +178,7 @@ export const nodeVerbs = {
     result: returns<Node>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
   /** Like `nodes.remove` with `force`, for a node that removes itself. */
@@ -182,6 +187,7 @@ export const nodeVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'ownNode',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
   'nodes.remove': verb({
@@ -189,6 +195,7 @@ export const nodeVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 1,
   }),
   'hosts.check': verb({
@@ -197,6 +204,7 @@ export const nodeVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'everybody',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
 }

@@ -101,6 +101,7 @@ export const payloadVerbs = {
     result: returns<Secret>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
     hidden: 'data',
   }),
@@ -110,6 +111,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   /** Allows guessing a value, so it is only for roles that could give the secret to a task anyway. */
@@ -119,6 +121,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
     hidden: 'data',
   }),
@@ -128,6 +131,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
     isList: true,
   }),
@@ -136,6 +140,7 @@ export const payloadVerbs = {
     result: returns<Secret>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'secrets.remove': verb({
@@ -143,6 +148,7 @@ export const payloadVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'configs.create': verb({
@@ -150,6 +156,7 @@ export const payloadVerbs = {
     result: returns<Config>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
     hidden: 'data',
   }),
@@ -159,6 +166,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'configs.list': verb({
@@ -167,6 +175,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
     isList: true,
   }),
@@ -175,6 +184,7 @@ export const payloadVerbs = {
     result: returns<Config>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'configs.remove': verb({
@@ -182,6 +192,7 @@ export const payloadVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
 }

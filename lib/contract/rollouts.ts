@@ -59,6 +59,7 @@ export const rolloutVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'rollouts.steer': verb({
@@ -66,6 +67,7 @@ export const rolloutVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'rollouts.versions': verb({
@@ -74,6 +76,7 @@ export const rolloutVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 3,
   }),
   'rollouts.plan': verb({
@@ -82,6 +85,7 @@ export const rolloutVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
 }

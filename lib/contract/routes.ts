@@ -62,6 +62,7 @@ export const routeVerbs = {
     result: returns<Hold>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   /** `addresses` are those of the URL's host, as the caller resolves it. */
@@ -71,6 +72,7 @@ export const routeVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 3,
   }),
 }

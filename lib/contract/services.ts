@@ -122,6 +122,7 @@ export const serviceVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   /** A worker's key can only confirm a service. */
@@ -130,6 +131,7 @@ export const serviceVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'restricted',
+    keyRole: 'deployer',
     level: 3,
   }),
   'services.get': verb({
@@ -138,6 +140,7 @@ export const serviceVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
   }),
   'services.list': verb({
@@ -146,6 +149,7 @@ export const serviceVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
     isList: true,
   }),
@@ -154,6 +158,7 @@ export const serviceVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'services.scale': verb({
@@ -161,6 +166,7 @@ export const serviceVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   'services.restart': verb({
@@ -168,6 +174,7 @@ export const serviceVerbs = {
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 2,
   }),
   'services.remove': verb({
@@ -175,6 +182,7 @@ export const serviceVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 1,
   }),
   /** A worker only learns the endpoints of networks that its own tasks are on. */
@@ -184,6 +192,7 @@ export const serviceVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'viewer',
     level: 1,
   }),
 }

@@ -44,6 +44,7 @@ export const statusVerbs = {
     effect: 'read',
     stale: 'always',
     access: 'everybody',
+    keyRole: 'any',
     level: 1,
     lane: 'status',
   }),

@@ -114,6 +114,7 @@ export const taskVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
     isList: true,
   }),
@@ -123,6 +124,7 @@ export const taskVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
   }),
   'tasks.why': verb({
@@ -131,6 +133,7 @@ export const taskVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 1,
   }),
   'tasks.exec': verb({
@@ -139,6 +142,7 @@ export const taskVerbs = {
     effect: 'stream',
     servedBy: 'leader',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'tasks.stats': verb({
@@ -147,6 +151,7 @@ export const taskVerbs = {
     effect: 'stream',
     servedBy: 'leader',
     access: 'everybody',
+    keyRole: 'viewer',
     level: 3,
   }),
 }

@@ -53,6 +53,7 @@ export const topicVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'everybody',
+    keyRole: 'coordinator',
     level: 3,
   }),
   /**
@@ -68,6 +69,7 @@ export const topicVerbs = {
     result: returns<TopicPage>(),
     effect: 'write',
     access: 'everybody',
+    keyRole: 'coordinator',
     level: 3,
   }),
 }

@@ -71,6 +71,7 @@ export const volumeVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
     isList: true,
   }),
@@ -80,6 +81,7 @@ export const volumeVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'volumes.remove': verb({
@@ -87,6 +89,7 @@ export const volumeVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 3,
   }),
   'volumes.bind': verb({
@@ -94,6 +97,7 @@ export const volumeVerbs = {
     result: returns<Volume>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 5,
   }),
   /** Binds the data of services that are about to be created one by one. */
@@ -102,6 +106,7 @@ export const volumeVerbs = {
     result: returns<null>(),
     effect: 'write',
     access: 'operators',
+    keyRole: 'deployer',
     level: 5,
   }),
   /** Called by the node `ref` before it creates the container of one of its tasks. */
@@ -110,6 +115,7 @@ export const volumeVerbs = {
     result: returns<Admission>(),
     effect: 'write',
     access: 'agents',
+    keyRole: 'none',
     level: 5,
   }),
 }

@@ -147,6 +147,7 @@ export const watchVerbs = {
     effect: 'stream',
     servedBy: 'manager',
     access: 'everybody',
+    keyRole: 'any',
     level: 1,
     cursor: versionCursor,
   }),

@@ -3,12 +3,13 @@
  * - `manager`, `worker`: a peer with a node certificate.
  * - `operator`: a client with operator rights.
  * - `app`: a client with the rights of a worker's app.
+ * - `key`: a client with the rights of its access key.
  * - `newcomer`: has no certificate yet and may only request one.
  * - `returning`: has a certificate from a retired root (an operator: from any but the newest root) and may only renew.
  *   A manager whose key is on record stays a `manager`.
  * - `demoted`: a former manager that still has a manager certificate and may only renew.
  */
-export type LinkRole = 'manager' | 'worker' | 'operator' | 'app' | 'newcomer' | 'returning' | 'demoted'
+export type LinkRole = 'manager' | 'worker' | 'operator' | 'app' | 'key' | 'newcomer' | 'returning' | 'demoted'
 
 /** Roles a certificate can give: its OU. */
 export const certifiedRoles = ['manager', 'worker', 'operator', 'app'] as const

@@ -9,27 +9,29 @@ import { errorFromWire } from '../../lib/overlay/transport/remote-errors.js'
 export function incompleteDeclarations(): unknown[] {
   const [params, result] = [v.strictObject({ name: v.string() }), returns<boolean>()]
   return [
-    verb({ params, result, effect: 'read', stale: 'refused', access: 'operators', level: 5 }),
+    verb({ params, result, effect: 'read', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no schema
-    verb({ result, effect: 'write', access: 'operators', level: 5 }),
+    verb({ result, effect: 'write', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no effect
-    verb({ params, result, access: 'operators', level: 5 }),
+    verb({ params, result, access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no access
-    verb({ params, result, effect: 'write', level: 5 }),
+    verb({ params, result, effect: 'write', keyRole: 'admin', level: 5 }),
+    // @ts-expect-error no role for access keys
+    verb({ params, result, effect: 'write', access: 'operators', level: 5 }),
     // @ts-expect-error no level
-    verb({ params, result, effect: 'write', access: 'operators' }),
+    verb({ params, result, effect: 'write', access: 'operators', keyRole: 'admin' }),
     // @ts-expect-error a read must say whether it may be stale
-    verb({ params, result, effect: 'read', access: 'operators', level: 5 }),
+    verb({ params, result, effect: 'read', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a boolean cannot carry the mark `stale`
-    verb({ params, result, effect: 'read', stale: 'marked', access: 'operators', level: 5 }),
+    verb({ params, result, effect: 'read', stale: 'marked', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a write is never stale
-    verb({ params, result, effect: 'write', stale: 'refused', access: 'operators', level: 5 }),
+    verb({ params, result, effect: 'write', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a stream must say who serves it
-    verb({ params, result, effect: 'stream', access: 'operators', level: 5 }),
+    verb({ params, result, effect: 'stream', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter names the node
-    verb({ params, result, effect: 'write', access: 'ownNode', level: 5 }),
+    verb({ params, result, effect: 'write', access: 'ownNode', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter carries the restriction
-    verb({ params, result, effect: 'write', access: 'restricted', level: 5 }),
+    verb({ params, result, effect: 'write', access: 'restricted', keyRole: 'admin', level: 5 }),
   ]
 }
 

@@ -1,7 +1,7 @@
 /** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
 
 import { SkeinError } from '../../base/errors.js'
-import { authorize, authorizeNode, methodOf } from '../../contract/authorize.js'
+import { authorize, authorizeKey, authorizeNode, methodOf } from '../../contract/authorize.js'
 import type { CallHead, StreamHead } from '../../contract/call.js'
 import {
   type AnyVerb,
@@ -88,7 +88,7 @@ export class Gate {
 function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal): Params<V> {
   const method = methodOf(verb)
   // The role comes first, so that a caller without access learns nothing from the validation.
-  const scope = authorize(principal.role, method)
+  const scope = authorizeKey(principal, verb) ?? authorize(principal.role, method)
   if (scope instanceof SkeinError) throw scope
   const params = readParams(verb, given)
   const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object

@@ -106,14 +106,19 @@ t.test('a restricted verb learns the role of a worker’s key, and keeps what an
 })
 
 t.test('only a manager vouches for another caller', async (t) => {
-  const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9' }
+  const principal: Principal = { role: 'operator', node: 'w9', name: 'operator at 10.0.0.9', from: '10.0.0.9' }
   const envelopes = [
     read(callEnvelopeSchema, callEnvelope({}, { ...head, principal }, 'forwarded')),
     read(streamEnvelopeSchema, streamEnvelope({}, { principal }, 'forwarded')),
   ]
   for (const said of envelopes) {
     t.same(principalOf({ role: 'manager', node: 'm2' }, '10.0.0.2:1', said), principal)
-    t.same(principalOf({ role: 'worker', node: 'w1' }, '10.0.0.3:1', said), { role: 'worker', node: 'w1', name: 'w1' })
-    t.same(principalOf({ role: 'app', node: '' }, '10.0.0.4:1', said), { role: 'app', name: 'app at 10.0.0.4' })
+    t.same(principalOf({ role: 'worker', node: 'w1' }, '10.0.0.3:1', said), {
+      role: 'worker',
+      node: 'w1',
+      name: 'w1',
+      from: '10.0.0.3',
+    })
+    t.same(principalOf({ role: 'app', node: '' }, '10.0.0.4:1', said), { role: 'app', name: 'app at 10.0.0.4', from: '10.0.0.4' })
   }
 })
