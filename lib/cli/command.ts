@@ -1,6 +1,6 @@
 import { type Command, type Help, Option, type OptionValues } from 'commander'
 import type { ExitCode } from './exit-codes.js'
-import { timeout } from './flags.js'
+import { namespaceName, timeout } from './flags.js'
 import { Session, type SharedOptions } from './session.js'
 import type { CliWorld } from './world.js'
 
@@ -39,11 +39,21 @@ export function addSharedOptions(command: Command): Command {
     .optionsGroup('Options of every command that asks a cluster:')
     .option('--connect <url>', 'cluster to ask, skein://TOKEN@host:port (env SKEIN_CONNECT)')
     .option('--dir <dir>', 'data directory of a peer to ask when there is no --connect (env SKEIN_DIR, default ./.skein)')
+    .option(
+      '--namespace <name>',
+      'namespace to act in (env SKEIN_NAMESPACE, default: that of the key, or default)',
+      namespaceName,
+    )
     .addOption(formatOption())
     .option('-q, --quiet', 'print only ids')
     .option('--wide', 'never shorten the last column')
     .option('--timeout <duration>', 'give up after, as 30s', timeout)
     .optionsGroup(ownOptions)
+}
+
+/** For a list of objects that belong to namespaces. `Output.list` adds the column. */
+export function allNamespacesOption(): Option {
+  return new Option('-A, --all-namespaces', 'of every namespace that the key reaches').conflicts(['namespace', 'service'])
 }
 
 /** Help lists a command's own flags before those that every command has. */

@@ -1,5 +1,6 @@
 import { messageOf, SkeinError } from '../base/errors.js'
 import { visibleJson, visibleMessage } from '../base/visible.js'
+import { withNamespaceFlag } from './hints.js'
 import type { CliWorld } from './world.js'
 
 /** The error's code (see `base/errors`), or UNEXPECTED if it has none. */
@@ -17,8 +18,8 @@ export class FailureInJson extends Error {
 }
 
 /** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
-export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json'): void {
-  world.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${messageOf(error)}`)}\n`)
+export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json', namespace?: string): void {
+  world.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${withNamespaceFlag(messageOf(error), namespace)}`)}\n`)
   const stack =
     error instanceof Error && !(error instanceof SkeinError) && world.env.DEBUG !== undefined ? error.stack : undefined
   if (stack !== undefined) world.stderr.write(`${visibleMessage(stack)}\n`)

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from 'commander'
 import { parseDurationMs } from '../compose/duration.js'
 import { parseMemoryBytes } from '../compose/memory.js'
+import { namespaceForm, namespaceWords } from '../model/namespace.js'
 
 /** Parsers of flag values. Each error states what was expected, and commander adds the flag's name. */
 
@@ -46,6 +47,11 @@ export function memoryBytes(text: string): number {
 export function cpus(text: string): number {
   if (/^\d{1,9}(?:\.\d{1,9})?$/.test(text) && Number(text) > 0) return Number(text)
   throw new InvalidArgumentError('Expected a number of CPUs above 0, as 0.5.')
+}
+
+export function namespaceName(text: string): string {
+  if (namespaceForm.test(text)) return text
+  throw new InvalidArgumentError(`Expected ${namespaceWords}.`)
 }
 
 /** `host:port`, `[::1]:port` or `:port`. */

@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { visible, visibleJson } from '../base/visible.js'
+import { type InNamespace, namespaceOf } from '../model/namespace.js'
+import { withNamespaceFlag } from './hints.js'
 import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
 import type { CliWorld } from './world.js'
 
@@ -10,6 +12,10 @@ export interface OutputOptions {
   /** Only ids, in the table format. */
   readonly quiet: boolean
   readonly wide: boolean
+  /** Lists begin with a column for the namespace. */
+  readonly showsNamespaces?: boolean
+  /** The value of `--namespace`, for the commands that messages suggest. */
+  readonly hintNamespace?: string | undefined
 }
 
 /** A line may begin with a coloured sign. */
@@ -35,6 +41,11 @@ export class Output {
 
   /** Prints a message for the user on stderr. */
   say(text: Lines): void {
+    this.#world.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
+  }
+
+  /** Prints another program's line on stderr. */
+  quote(text: string): void {
     this.#world.stderr.write(this.#shown(text))
   }
 
@@ -43,13 +54,17 @@ export class Output {
     columns: readonly Column<Item>[],
     idOf: (item: Item) => string,
   ): void {
-    const { items, stale } = list
+    const { stale } = list
     if (stale) this.sayStale()
-    const { format, quiet } = this.options
-    if (format === 'json') this.#json(list)
+    const { format, quiet, showsNamespaces } = this.options
+    const items = showsNamespaces ? byNamespace(list.items) : list.items
+    if (format === 'json') this.#json({ ...list, items })
     else if (format === 'jsonl') for (const item of items) this.#json(stale ? { ...item, stale } : item)
     else if (quiet) for (const item of items) this.#text(this.#shown(idOf(item)))
-    else this.#text(table(items, columns, { width: this.tableWidth, paint: this.paint }))
+    else
+      this.#text(
+        table(items, showsNamespaces ? [namespaceColumn, ...columns] : columns, { width: this.tableWidth, paint: this.paint }),
+      )
   }
 
   /** One answer: `text` in the table format, `id` alone when quiet. */
@@ -108,6 +123,14 @@ export class Output {
   #text(text: string): void {
     this.#world.stdout.write(text)
   }
+}
+
+const namespaceColumn: Column<unknown> = { head: 'NAMESPACE', text: (item) => namespaceOf(item as InNamespace) }
+
+/** Keeps the order within each namespace. */
+function byNamespace<Item>(items: readonly Item[]): readonly Item[] {
+  const { text } = namespaceColumn
+  return [...items].sort((a, b) => (text(a) < text(b) ? -1 : Number(text(a) > text(b))))
 }
 
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {

@@ -34,11 +34,13 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     code = given
   }
   let isJson = wantsJson(argv)
+  let namespace: string | undefined
   try {
     const program = await buildProgram(world, finish, argv[0])
     // Once the flags are parsed, a `--format` among the words of a user's command no longer counts.
     program.hook('preAction', (_program, command) => {
       isJson = (allOptions(command).format ?? 'table') !== 'table'
+      namespace = allOptions(command).namespace
     })
     await program.parseAsync(argv, { from: 'user' })
     return code
@@ -48,7 +50,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     if (!(error instanceof CommanderError)) {
       const code = exitCodeOf(error)
       const format = isJson && !isInJson ? 'json' : 'text'
-      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(world, error, format)
+      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(world, error, format, namespace)
       return code
     }
     if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version

@@ -6,6 +6,7 @@ import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import type { Call } from '../contract/call.js'
 import { deadlineMsMax } from '../contract/call.js'
 import type { Cluster } from '../contract/cluster.js'
+import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
 import { FailureInJson } from './failure.js'
 import { type Format, Output } from './output.js'
 import type { CliWorld } from './world.js'
@@ -14,6 +15,9 @@ import type { CliWorld } from './world.js'
 export interface SharedOptions {
   readonly connect?: string
   readonly dir?: string
+  readonly namespace?: string
+  /** Only lists have this flag. */
+  readonly allNamespaces?: boolean
   readonly format?: Format
   readonly quiet?: boolean
   readonly wide?: boolean
@@ -50,6 +54,8 @@ export class Session implements AsyncDisposable {
       format: options.format ?? 'table',
       quiet: options.quiet ?? false,
       wide: options.wide ?? false,
+      showsNamespaces: options.allNamespaces ?? false,
+      hintNamespace: options.namespace,
     })
     const timeoutMs = options.timeout
     const timedOut = (): void =>
@@ -84,9 +90,16 @@ export class Session implements AsyncDisposable {
   }
 
   /** Connects at the first call. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when there is nowhere to connect to, ERR_SKEIN_UNREACHABLE */
-  cluster(o: { readonly discover?: boolean } = {}): Promise<Cluster> {
+  async cluster(o: { readonly discover?: boolean } = {}): Promise<Cluster> {
+    const { namespace } = this
     this.#connected ??= this.#connect(o)
-    return this.#connected
+    const cluster = await this.#connected
+    return namespace === undefined ? cluster : cluster.namespace(namespace)
+  }
+
+  /** The namespace that the flags or the environment name. Without one, the cluster takes that of the key, or `default`. */
+  get namespace(): string | undefined {
+    return this.options.allNamespaces ? allNamespaces : (this.options.namespace ?? namespaceIn(this.world))
   }
 
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
@@ -161,6 +174,14 @@ export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined
   if (passphrase !== '') return passphrase
   const words = 'passphrase: SKEIN_PASSPHRASE is set and empty; give a passphrase, or unset it'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase', got: '' })
+}
+
+/** An empty value is refused: it usually comes from an unset variable, and would send a team's changes to `default`. */
+function namespaceIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
+  const { SKEIN_NAMESPACE: name } = env
+  if (name === undefined || namespaceForm.test(name)) return name
+  const words = `SKEIN_NAMESPACE is ${JSON.stringify(name)}: expected ${namespaceWords}; correct it, or unset it`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: name })
 }
 
 /** Finds the cluster's URL, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */

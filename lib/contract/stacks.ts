@@ -229,6 +229,8 @@ export type StackEvent =
 export interface StackSummary {
   /** The stack's name. */
   readonly name: string
+  /** In a list, the stack's namespace. Absent in `default`. */
+  readonly namespace?: string
   /** Sorted by name. */
   readonly services: readonly Service[]
   /** The running tasks of all services. */

@@ -45,6 +45,8 @@ export interface FakeState {
   /** Thrown by the call of this name, as `services.create`. */
   failures: Map<string, Error>
   readonly calls: { readonly verb: string; readonly args: readonly unknown[] }[]
+  /** The fake has the same objects in every namespace. */
+  readonly namespacesAsked: string[]
 }
 
 const day = new Date('2026-01-31T12:00:00.000Z')
@@ -148,6 +150,7 @@ export function fakeState(): FakeState {
     async *ends() {},
     failures: new Map(),
     calls: [],
+    namespacesAsked: [],
   }
 }
 
@@ -159,7 +162,10 @@ function needsPeers(): never {
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   return {
     ...withWorkflows(plainCalls(state), clock),
-    namespace: needsPeers,
+    namespace(name) {
+      state.namespacesAsked.push(name)
+      return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
+    },
     locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
     duties: { list: needsPeers },
     singleton: needsPeers,

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { ClusterEvent } from '../../contract/events.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { namespaceOf } from '../../model/namespace.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable } from '../print.js'
 import { printStream } from '../print-stream.js'
@@ -11,6 +12,7 @@ export function addEventsCommand(program: Command, act: Act): void {
   addSharedOptions(program.command('events').description('what happened: changes, rollouts, failed tasks, nodes, elections'))
     .option('--since <when>', 'only events since, as 10m or 2026-01-31T12:00:00Z')
     .option('-f, --follow', 'go on with new events until interrupted')
+    .addOption(allNamespacesOption())
     .action(act(showEvents))
 }
 
@@ -18,7 +20,7 @@ async function showEvents(session: Session, flags: Pick<LogFlags, 'since' | 'fol
   const { output, signal } = session
   const options = { ...sinceOf(flags, session), follow: flags.follow ?? false, signal }
   const events = (await session.cluster()).events(options)
-  const print = (event: ClusterEvent): void => output.value(event, textOf(event), String(event.id))
+  const print = (event: ClusterEvent): void => output.value(event, textOf(event, session.options.allNamespaces), String(event.id))
   if (options.follow) return await printStream(session, events, print)
   const items: ClusterEvent[] = []
   for await (const event of events) items.push(event)
@@ -29,6 +31,10 @@ async function showEvents(session: Session, flags: Pick<LogFlags, 'since' | 'fol
   return exitCodes.done
 }
 
-function textOf({ at, text, lines = [] }: ClusterEvent): readonly string[] {
-  return [`${at.toISOString()} ${text}`, ...lines.map((line) => `  | ${line}`)].map(printable)
+function textOf(event: ClusterEvent, showsNamespace = false): readonly string[] {
+  const { at, text, lines = [] } = event
+  return [
+    `${at.toISOString()} ${showsNamespace ? `[${namespaceOf(event)}] ` : ''}${text}`,
+    ...lines.map((line) => `  | ${line}`),
+  ].map(printable)
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import type { PastRun, Service } from '../../contract/service-state.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { type Column, durationText } from '../print.js'
 import type { Session } from '../session.js'
@@ -11,7 +11,7 @@ import { type WaitOptions, waitFor } from './service-wait.js'
 export function addJobCommands(program: Command, act: Act): void {
   const job = program.command('job').description('services that run to completion, once or on a schedule')
   const add = (usage: string, words: string): Command => addSharedOptions(job.command(usage).description(words))
-  add('ls', 'list the jobs with their state, last success and next run').action(act(list))
+  add('ls', 'list the jobs with their state, last success and next run').addOption(allNamespacesOption()).action(act(list))
   add('runs <job>', 'list its recent runs, newest first').action(act(listRuns))
   add('run <job>', 'start a run now in place of any that is under way, and wait for its outcome')
     .option('-d, --detach', 'do not wait')

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { Network } from '../../contract/networks.js'
 import type { EngineNetwork } from '../../model/network.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../print.js'
@@ -18,7 +18,7 @@ export function addNetworkCommands(program: Command, act: Act): void {
     .option('--opt <key=value>', "option of the engine's bridge driver; may be repeated", pair)
     .option('--existing <name>', 'containers join this network, which each engine already has')
     .action(act(create))
-  add('ls', 'list the networks').action(act(list))
+  add('ls', 'list the networks').addOption(allNamespacesOption()).action(act(list))
   add('inspect <network>', 'everything about one network, as JSON').action(act(inspect))
   add('rm <network...>', 'remove networks that no service uses').action(act(remove))
 }

@@ -7,7 +7,7 @@ import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Filter, List } from '../../contract/objects.js'
 import type { Config, PayloadSpec, Secret } from '../../contract/payloads.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { pair } from '../flags.js'
 import { type Column, createdColumn, labelsColumn } from '../print.js'
@@ -67,7 +67,9 @@ function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun
         create(session, noun, { name, file, ...options }),
       ),
     )
-  add('ls', noun.listWords).action(act((session: Session) => list(session, noun)))
+  add('ls', noun.listWords)
+    .addOption(allNamespacesOption())
+    .action(act((session: Session) => list(session, noun)))
   add(`inspect <${noun.noun}>`, noun.inspectWords).action(act((session: Session, ref: string) => inspect(session, noun, ref)))
   add(`rm <${noun.noun}...>`, `remove ${noun.noun}s that no service uses`).action(
     act((session: Session, refs: readonly string[]) => remove(session, noun, refs)),

@@ -8,7 +8,7 @@ import type { Services } from '../../contract/services.js'
 import type { NamedGoal } from '../../contract/waiting.js'
 import { driverOf } from '../../model/driver-abilities.js'
 import { parseTaskId } from '../../model/task.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { addCommandRunner } from '../command-runner.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, planVersion } from '../flags.js'
@@ -58,7 +58,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
     .action(act(updateService))
   addServiceRun(service, act)
   addHoldCommands(service, act)
-  add('ls', 'list the services').action(act(list))
+  add('ls', 'list the services').addOption(allNamespacesOption()).action(act(list))
   add('ps <service>', 'list its tasks, newest attempt first').action(act(ps))
   add('inspect <service>', 'everything about one service, as JSON').action(act(inspect))
   add('endpoints <service>', 'where its running tasks answer').action(act(endpoints))

@@ -35,7 +35,7 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
       case 'change':
         break // the result lists them
       case 'build':
-        if (!output.options.quiet) output.say(`${event.service} | ${event.line}`)
+        if (!output.options.quiet) output.quote(`${event.service} | ${event.line}`)
         break
       case 'halted': {
         const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'

@@ -5,7 +5,7 @@ import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import { stackLabel } from '../../model/stack-label.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planVersion } from '../flags.js'
 import { exitCodeWords } from '../plan-text.js'
@@ -37,7 +37,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--prune', 'as for deploy')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
-  add('ls', 'list the stacks').action(act(list))
+  add('ls', 'list the stacks').addOption(allNamespacesOption()).action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
   add('rm <stack...>', 'remove all services, secrets, configs and networks of stacks, and wait until their processes have ended')

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { Task, Why } from '../../contract/tasks.js'
 import type { TaskState } from '../../model/task.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
@@ -12,6 +12,7 @@ export function addTaskCommands(program: Command, act: Act): void {
   const task = program.command('task').description('single runs of the replicas of services')
   const add = (usage: string, words: string): Command => addSharedOptions(task.command(usage).description(words))
   add('ls', 'list the tasks')
+    .addOption(allNamespacesOption())
     .option('--service <service>', 'only of this service')
     .option('--node <node>', 'only on this node')
     .action(act(list))

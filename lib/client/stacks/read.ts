@@ -5,20 +5,25 @@ import { headOf, invalidOption, withoutRequestId } from '../../contract/call-opt
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackDetails, StackSummary } from '../../contract/stacks.js'
+import { type InNamespace, inNamespace, namespaceOf } from '../../model/namespace.js'
 import { stackLabel } from '../../model/stack-label.js'
 import type { PlainCalls } from '../workflow.js'
 
 export async function listStacks(cluster: PlainCalls, o: Call | undefined): Promise<List<StackSummary>> {
   headOf('stacks.list', o)
   const all = await cluster.services.list({}, withoutRequestId(o))
-  const members = new Map<string, Service[]>()
+  const members = new Map<string, { readonly name: string; readonly services: Service[] } & InNamespace>()
   for (const service of all.items) {
     const name = service.spec.labels?.[stackLabel]
     if (name === undefined) continue
-    if (!members.has(name)) members.set(name, [])
-    members.get(name)?.push(service)
+    const key = `${namespaceOf(service)}/${name}`
+    if (!members.has(key)) members.set(key, { name, ...inNamespace(service.namespace), services: [] })
+    members.get(key)?.services.push(service)
   }
-  return { ...all, items: byName([...members].map(([name, services]) => summaryOf(name, services))) }
+  return {
+    ...all,
+    items: byName(Array.from(members.values(), (stack) => ({ ...stack, ...summaryOf(stack.name, stack.services) }))),
+  }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NO_QUORUM */

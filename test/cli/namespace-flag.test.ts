@@ -1,0 +1,52 @@
+import t from 'tap'
+import { fakeService } from './fake-cluster.js'
+import { fakeWorld, run } from './fake-world.js'
+
+const env = (more: Readonly<Record<string, string>>) => ({ env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...more } })
+
+t.test('the flag wins over the variable, before or after the noun', async (t) => {
+  const cases = [
+    ['service ls', {}, []],
+    ['service ls', { SKEIN_NAMESPACE: 'blog' }, ['blog']],
+    ['service ls --namespace shop', { SKEIN_NAMESPACE: 'blog' }, ['shop']],
+    ['--namespace shop service ls', {}, ['shop']],
+    ['service ls -A', { SKEIN_NAMESPACE: 'blog' }, ['*']],
+  ] as const
+  for (const [line, more, asked] of cases) {
+    const world = fakeWorld(env(more))
+    t.equal(await run(world, line), 0, world.err())
+    t.strictSame(world.state.namespacesAsked, asked, line)
+  }
+})
+
+t.test('a bad or empty name is refused before anything connects', async (t) => {
+  for (const [words, more] of [
+    [['--namespace', 'Shop'], {}],
+    [['--namespace', ''], {}],
+    [[], { SKEIN_NAMESPACE: '' }],
+  ] as const) {
+    const world = fakeWorld(env(more))
+    t.equal(await run(world, 'service rm web', ...words), 2)
+    t.match(world.err(), /1 to 40 small letters/)
+    t.strictSame(world.urls, [])
+  }
+})
+
+t.test('only --all-namespaces adds a column, and keeps namesakes apart', async (t) => {
+  const printed = async (line: string): Promise<string> => {
+    const world = fakeWorld()
+    const spec = { name: 'app_web', labels: { 'com.docker.stack.namespace': 'app' }, task: { command: ['true'] } }
+    world.state.services.push(fakeService('app_web', { id: 'a', namespace: 'shop', spec }), fakeService('app_web', { spec }))
+    await run(world, line)
+    return world.out()
+  }
+  t.match(await printed('service ls'), /^ID +NAME/)
+  t.match(await printed('service ls -A'), /^NAMESPACE +ID +NAME.*\ndefault +id-app_web .*\nshop +a /)
+  t.match(await printed('stack ls --all-namespaces'), /^NAMESPACE +NAME.*\ndefault +app +1 .*\nshop +app +1 /)
+})
+
+t.test('a suggested command carries the flag', async (t) => {
+  const world = fakeWorld()
+  t.equal(await run(world, 'stack ps app --namespace shop'), 1)
+  t.match(world.err(), 'no stack "app"; skein --namespace shop stack ls lists')
+})
