@@ -60,6 +60,8 @@ export interface LoginSpec {
 
 /** A login, without its password. */
 export interface Registry {
+  /** The login's namespace. Absent in `default`. */
+  readonly namespace?: string
   /** The registry's host. */
   readonly registry: string
   /** The account at the registry. */
@@ -70,7 +72,7 @@ export interface Registry {
 
 export interface Registries {
   /**
-   * Stores a login for the whole cluster. If the leader cannot reach the registry, `unchecked` says why.
+   * Stores a login for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.
    * @throws ERR_SKEIN_PRECONDITION (the registry refuses the password), ERR_SKEIN_INVALID_SPEC
    */
   login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string }>
@@ -113,9 +115,9 @@ export const imageVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image. */
+  /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image, in the namespace `tenant`. */
   'images.credentials': verb({
-    params: v.strictObject({ ref: shortText, image: shortText }),
+    params: v.strictObject({ ref: shortText, image: shortText, tenant: v.exactOptional(shortText) }),
     result: returns<Credentials | null>(),
     effect: 'read',
     stale: 'refused',
@@ -124,7 +126,7 @@ export const imageVerbs = {
     level: 3,
   }),
   'images.progress': verb({
-    params: v.strictObject({ ref: shortText, image: shortText, words: shortText }),
+    params: v.strictObject({ ref: shortText, image: shortText, words: shortText, tenant: v.exactOptional(shortText) }),
     result: returns<null>(),
     effect: 'write',
     access: 'agents',

@@ -9,6 +9,8 @@ import type { List } from './objects.js'
 import { nothing, shortText, spec } from './schemas.js'
 
 export interface Volume {
+  /** The volume's namespace. Absent in `default`. */
+  readonly namespace?: string
   /** A volume's name, or `PATH@SERVICE.SLOT` for a directory that skein creates. */
   readonly name: string
   /** The id of the node to which the volume is bound. Undefined for network storage and for volumes of global services. */

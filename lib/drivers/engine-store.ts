@@ -1,5 +1,7 @@
 /** What the leader may ask of the images and volumes in a node's container engine. */
+
 import type { Credentials } from '../model/image.js'
+import type { Scoped } from '../model/scope.js'
 
 /** What a registry said about a tag or a login. */
 export type RegistryAnswer =
@@ -98,7 +100,7 @@ export interface EngineCalls {
    * `volumes` are the image's VOLUME paths.
    */
   findImage: [
-    { readonly image: string },
+    Scoped & { readonly image: string },
     {
       readonly id?: string
       readonly digest?: string
@@ -120,7 +122,7 @@ export interface EngineCalls {
   /** Removes the images that this cluster brought, except those with the listed references or ids. */
   pruneImages: [{ readonly keep: readonly string[] }, { readonly isDone: boolean }]
   startBuild: [
-    {
+    Scoped & {
       readonly build: string
       readonly settings: BuildSettings
       readonly push: boolean

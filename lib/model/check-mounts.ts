@@ -1,7 +1,9 @@
 /** Validates the mounts of a task. */
+
 import { posix } from 'node:path'
 import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import { type Mount, volumeNameForm, volumeWords } from './mount.js'
+import { type Scoped, scopedNameCharsMax } from './scope.js'
 import type { TaskTemplate } from './service.js'
 import { schemaOf } from './spec-field.js'
 import { mountFields } from './spec-fields.js'
@@ -27,6 +29,14 @@ export function checkMounts(task: TaskTemplate): void {
     if (targets.has(target)) throw invalid(`${where}.target`, `another mount is at ${target} already; keep one of them`, target)
     targets.add(target)
   }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if a volume's name leaves no room for its namespace's scope */
+export function checkScopedMounts({ namespace, mounts = [] }: Scoped & Pick<TaskTemplate, 'mounts'>): void {
+  const isLong = (mount: Mount): boolean => mount.type === 'volume' && (mount.source?.length ?? 0) > scopedNameCharsMax
+  const index = namespace === undefined ? -1 : mounts.findIndex(isLong)
+  if (index >= 0)
+    throw invalid(`task.mounts[${index}].source`, `expected at most ${scopedNameCharsMax} characters in a namespace`, undefined)
 }
 
 function checkSource(mount: Mount, where: string): void {

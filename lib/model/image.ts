@@ -1,4 +1,5 @@
 /** Image references and registry logins. @see The reference grammar of the OCI distribution project */
+import { type InNamespace, inNamespace } from './namespace.js'
 import { invalid } from './validate.js'
 
 export const dockerHub = 'docker.io'
@@ -28,12 +29,22 @@ export interface Credentials {
 
 /** The replicated record of a login. */
 export interface RegistryLogin {
-  /** The registry's host and port. */
+  /** See `loginIdOf`. */
   readonly id: string
   readonly username: string
   /** The password, encrypted like a secret with this id. */
   readonly sealed: Uint8Array
   readonly updatedAtMs: number
+}
+
+/** The registry's host and port, after `NAMESPACE/` outside `default`. */
+export function loginIdOf(namespace: string | undefined, registry: string): string {
+  return inNamespace(namespace) === undefined ? registry : `${namespace}/${registry}`
+}
+
+export function loginPlaceOf({ id }: Pick<RegistryLogin, 'id'>): InNamespace & { readonly registry: string } {
+  const at = id.indexOf('/')
+  return { registry: id.slice(at + 1), ...(at >= 0 && { namespace: id.slice(0, at) }) }
 }
 
 export const digestForm = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$/

@@ -21,6 +21,8 @@ export interface VolumeMount {
   readonly driverOptions?: Readonly<Record<string, string>>
   /** Any node's volume of this name will do, so the task is bound to no node. */
   readonly shared?: boolean
+  /** In a namespace: the engine's volume of exactly this name, instead of the namespace's own. It needs `foreign-volumes`. */
+  readonly external?: boolean
 }
 
 export interface BindMount {

@@ -2,7 +2,7 @@
 
 import { checkContainerTask } from './check-container.js'
 import { checkHealth } from './check-health.js'
-import { checkMounts } from './check-mounts.js'
+import { checkMounts, checkScopedMounts } from './check-mounts.js'
 import { checkOrder } from './check-order.js'
 import { refuseContradictoryRollout } from './check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
@@ -15,6 +15,7 @@ import { checkMode, jobRestart, resolveMode } from './resolve-mode.js'
 import { resolvePorts } from './resolve-ports.js'
 import { resolveRoutes } from './resolve-routes.js'
 import { cpuNanosOf } from './resources.js'
+import type { Scoped } from './scope.js'
 import type { ConfigUse, ResolvedServiceSpec, SecretUse, ServiceSpec, TaskTemplate } from './service.js'
 import { schemaOf, withDefaults } from './spec-field.js'
 import { specFields } from './spec-fields.js'
@@ -57,6 +58,7 @@ export function resolveServiceSpec(
   for (const name of secretsOfRoutes(spec.routes)) idOf('secret', name)
   refuseWithoutCommand(resolved)
   refuseLimitBelowReserve(resolved)
+  checkScopedMounts(resolved.task)
   checkHealth(spec, resolved.task.ports ?? [])
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
@@ -100,11 +102,17 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | und
     ...(Object.fromEntries(Object.entries(spec).filter(([key]) => resolvedAsGiven.has(key))) as Pick<ServiceSpec, 'drainMs'>),
     name,
     labels,
-    task: { ...findTask(task, idOf), ...inNamespace(namespace) },
+    task: { ...findTask(task, idOf), ...scopeFields(idOf, namespace) },
     mode: resolveMode(mode),
     placement: withDefaults(specFields.placement.fields, placement),
     restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
   }
+}
+
+/** A namespace has the id of its network `default`. */
+function scopeFields(idOf: IdFinder, namespace: string | undefined): Scoped | undefined {
+  const named = inNamespace(namespace)
+  return named && { ...named, namespaceId: idOf('network', defaultNetwork.name) }
 }
 
 /** A field that is not named here reaches the worker as it was given. */

@@ -21,6 +21,7 @@ export const resolvedTaskFields: FactTable<ResolvedServiceSpec['task']> = {
   ports: { ...third, fields: { name: third, target: third, published: third, protocol: third, address: third } },
   usesImageStopSignal: third,
   namespace: { level: 5, change: 'replace' },
+  namespaceId: { level: 5, change: 'replace' },
   reserve: { ...first, fields: { ...reserve, cpuNanos: first } },
   limit: { ...first, fields: { ...limit, cpuNanos: first, pids: first } },
   secrets: { ...secrets, fields: payload },

@@ -170,6 +170,8 @@ export interface ResolvedTask
   extends Omit<TaskTemplate, 'workingDir' | 'selfFenceAfterMs' | 'resources' | 'secrets' | 'configs' | 'networks'> {
   /** The service's namespace. Absent in `default`. */
   readonly namespace?: string
+  /** Tells the namespace from an earlier or later one of the same name. Absent in `default`. */
+  readonly namespaceId?: string
   readonly driver: string
   /** One for each port of the service, in the same order. */
   readonly ports?: readonly TaskPort[]

@@ -113,6 +113,7 @@ const volume = {
   driver: { level: 3, change: 'replace', schema: text(/^\w[-\w./:]{0,254}$/, 'the name of a volume driver') },
   driverOptions: { level: 3, change: 'replace', schema: pairs },
   shared: { level: 5, change: 'replace', schema: flag() },
+  external: { level: 5, change: 'replace', schema: flag() },
 } as const satisfies Table<VolumeMount>
 
 const bind = {

@@ -3,7 +3,9 @@
  * service's labels, and the task's node expands the others.
  * @see Docker's documentation of `docker service create`, "Create services using templates"
  */
+
 import type { Mount } from './mount.js'
+import { scopeOf } from './scope.js'
 import type { ResolvedServiceSpec } from './service.js'
 
 /** The supported placeholders. Other text in braces stays unchanged, because it may be another program's template. */
@@ -75,13 +77,26 @@ export function fillTask<T extends Pick<TaskSpec, 'env' | 'mounts' | 'container'
 
 const labelled = new WeakMap<ResolvedServiceSpec, TaskSpec>()
 
-/** Fills in what a worker does not know of the service. Cached, because all tasks of a service share the result. */
+/**
+ * Fills in what a worker does not know of the service, and gives volumes their names in the engine. Cached, because all tasks of a
+ * service share the result.
+ */
 export function withServiceFacts(spec: ResolvedServiceSpec): TaskSpec {
   // As in Swarm, the slot of a global task is its node.
   const facts = spec.mode.isGlobal ? { 'Task.Slot': '{{.Node.ID}}' } : {}
-  const task = labelled.get(spec) ?? fillTask(spec.task, (text) => fillLabels(fillTemplates(text, facts), spec.labels))
+  const task =
+    labelled.get(spec) ?? fillTask(withScopedVolumes(spec.task), (text) => fillLabels(fillTemplates(text, facts), spec.labels))
   labelled.set(spec, task)
   return task
+}
+
+function withScopedVolumes(task: TaskSpec): TaskSpec {
+  if (task.namespace === undefined || task.mounts === undefined) return task
+  const scoped = (mount: Mount): Mount =>
+    mount.type === 'volume' && mount.source !== undefined && mount.external !== true
+      ? { ...mount, source: scopeOf(task) + mount.source }
+      : mount
+  return { ...task, mounts: task.mounts.map(scoped) }
 }
 
 function fillMount(mount: Mount, fill: (text: string) => string): Mount {

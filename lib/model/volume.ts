@@ -1,7 +1,9 @@
 /** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
+
 import { posix } from 'node:path'
 import type { Mount, VolumeMount } from './mount.js'
 import { oneOffLabel, preDeployLabels } from './one-off.js'
+import { ownerOf, type Scoped, scopeOf } from './scope.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { fillTemplates, hasTemplate, withServiceFacts } from './task-templates.js'
 
@@ -10,7 +12,7 @@ export const marksLevel = 5
 
 /** The replicated record of where the data of a volume or a path is. */
 export interface VolumeBinding {
-  /** A volume's name, or `PATH@SERVICE.SLOT`. */
+  /** A volume's name in the engine, or `PATH@SERVICE.SLOT`. In a namespace, the scope precedes the volume's or the service's name. */
   readonly name: string
   /** The node's id. Undefined for an existing volume that turned out to be network storage. */
   readonly node: string | undefined
@@ -73,7 +75,7 @@ export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number)
     if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
     if (mount.createSource !== true) return none
     const path = posix.resolve(source)
-    return [{ name: `${path}@${spec.name}.${slot}`, source: path, isWritten, binds: isWritten && !isOneOff }]
+    return [{ name: `${path}@${scopeOf(spec.task)}${spec.name}.${slot}`, source: path, isWritten, binds: isWritten && !isOneOff }]
   })
 }
 
@@ -117,16 +119,37 @@ export function sourceOf(name: string): string {
 
 /** A binding's name without its service. Slots with the same key mean the same data. */
 export function keyOf(name: string): string {
-  return isPath(name) ? `${sourceOf(name)}@${name.slice(name.lastIndexOf('.'))}` : name
+  return isPath(name) ? `${sourceOf(name)}@${scopeOf(ownerOfData(name))}${name.slice(name.lastIndexOf('.'))}` : name
+}
+
+/** The name of the binding that a namespace's users know as `plain`. */
+export function scopedData(owner: Scoped, plain: string): string {
+  const at = scopeAt(plain)
+  return plain.slice(0, at) + scopeOf(owner) + plain.slice(at)
+}
+
+/** The name of a binding as the users of its namespace know it. */
+export function unscopedData(name: string): string {
+  const at = scopeAt(name)
+  return name.slice(0, at) + name.slice(at + scopeOf(ownerOfData(name)).length)
+}
+
+export function ownerOfData(name: string): Scoped {
+  return ownerOf(name.slice(scopeAt(name)))
+}
+
+function scopeAt(name: string): number {
+  return isPath(name) ? name.lastIndexOf('@') + 1 : 0
 }
 
 /** `volume NAME` or `directory PATH`, for messages. */
 export function dataWords(name: string): string {
-  return `${isPath(name) ? 'directory' : 'volume'} ${sourceOf(name)}`
+  return `${isPath(name) ? 'directory' : 'volume'} ${sourceOf(unscopedData(name))}`
 }
 
 /** The command that binds the data, ready for a shell. */
-export function bindCommand(name: string, node = 'NODE'): string {
+export function bindCommand(binding: string, node = 'NODE'): string {
+  const name = unscopedData(binding)
   return `skein volume bind ${/^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`} ${node}`
 }
 

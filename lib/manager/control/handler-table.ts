@@ -23,7 +23,7 @@ import { serviceHandlers } from './services.js'
 import { accessTask } from './task-access.js'
 import { taskHandlers } from './tasks.js'
 import { topicHandlers } from './topics.js'
-import { volumeHandlers } from './volumes.js'
+import { refuseUnboundVolumes, volumeHandlers } from './volumes.js'
 import { watch } from './watch.js'
 import type { ControlWorld } from './world.js'
 import { type Writer, writerOf } from './writer.js'
@@ -70,7 +70,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     }),
     ...imageHandlers(world, { submit, once }),
     ...volumeHandlers(world, { submit, once }),
-    ...namespaceHandlers(view, { submit, once }),
+    ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),
     ...networkHandlers({ view, submit, once }),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),

@@ -5,7 +5,7 @@ import type { Namespace, namespaceVerbs } from '../../contract/namespaces.js'
 import { homeOf } from '../../contract/principal.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/namespace.js'
-import { findNamespace } from '../../store/nouns/namespace/queries.js'
+import { contentsOf, findNamespace } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
@@ -13,7 +13,11 @@ import { idFrom } from './object-id.js'
 import { refuseForeign } from './sight.js'
 import type { Writer } from './writer.js'
 
-export function namespaceHandlers(view: () => View, { submit, once }: Writer): Handlers<keyof typeof namespaceVerbs> {
+export function namespaceHandlers(
+  view: () => View,
+  { submit, once }: Writer,
+  refuseUnboundVolumes: (namespace: string) => Promise<void>,
+): Handlers<keyof typeof namespaceVerbs> {
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
   return {
@@ -39,7 +43,10 @@ export function namespaceHandlers(view: () => View, { submit, once }: Writer): H
     },
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
-      return await once(context, () => submit([{ op: 'namespace.remove', name }], context))
+      return await once(context, async () => {
+        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(name)
+        return await submit([{ op: 'namespace.remove', name }], context)
+      })
     },
   }
 }

@@ -4,15 +4,16 @@ import { SkeinError } from '../../base/errors.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { volumeNameForm } from '../../model/mount.js'
+import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { isTerminal } from '../../model/task.js'
-import { dataOf, dataWords, isPath, sourceOf, volumesOf } from '../../model/volume.js'
+import { dataOf, dataWords, isPath, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
 import { findNode } from '../../store/index.js'
-import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/queries.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
+import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { admitTask } from '../volumes/admit.js'
-import { adoptVolumes } from '../volumes/adopt.js'
+import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
 import { mayBeSame } from '../volumes/verdict.js'
@@ -28,33 +29,33 @@ type VolumeWorld = Pick<ControlWorld, 'store' | 'engines'>
 export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
   const view = () => world.store.view()
   return {
-    'volumes.list': async () => ({ items: await listVolumes(world), version: view().version, stale: false }),
-    'volumes.get': ({ name }) => findVolume(world, fullName(view(), name)),
+    'volumes.list': async (_params, context) => {
+      const items = (await listVolumes(world)).filter((volume) => sees(context, volume)).map(shown)
+      return { items, version: view().version, stale: false }
+    },
+    'volumes.get': async ({ name }, context) => shown(await findVolume(world, bindingNamed(view(), context, name))),
     'volumes.remove': ({ name: given, force }, context) =>
       once(context, async () => {
-        const volume = await findVolume(world, fullName(view(), given))
+        const volume = await findVolume(world, bindingNamed(view(), context, given))
         const { name } = volume
         if (!(await isLost(world, volume))) await deleteData(world, volume, context)
         else if (!force) {
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), volume), { what: 'node is down' })
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), { what: 'node is down' })
         }
         await submit([{ op: 'volume.forget', name }], context)
       }),
     'volumes.bind': async ({ name: given, node, empty }, context) => {
-      const name = fullName(view(), given)
+      const name = bindingNamed(view(), context, given)
       await once(context, async () => {
         const bind = await bindingFor(world, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
-      return await findVolume(world, name)
+      return shown(await findVolume(world, name))
     },
     'volumes.reserve': async ({ specs }, context) => {
       const planned = specs.map((spec) => {
         const was = view().serviceByName(spec.name, context.namespace)
-        return {
-          service: was?.id ?? '',
-          spec: resolveServiceSpec(newServiceSpec(spec, was?.spec), undefined, context.namespace).resolved,
-        }
+        return plannedIn(view(), context.namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
       })
       const adopted = await adoptVolumes(view(), world.engines, planned)
       const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
@@ -69,13 +70,38 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
   }
 }
 
-/** A path alone stands for its binding, if it has only one. @throws {SkeinError} ERR_SKEIN_AMBIGUOUS */
-function fullName(view: View, given: string): string {
-  if (!isPath(given) || view.volume(given) !== undefined) return given
-  const names = [...view.volumes()].map(({ name }) => name).filter((name) => sourceOf(name) === given)
-  if (names.length <= 1) return names[0] ?? given
+/**
+ * The name of the binding that the caller means. A path alone stands for its binding, if it has only one.
+ * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_FOUND
+ */
+export function bindingNamed(view: View, { namespace }: Sight, given: string): string {
+  const name = scopedData(scopedIn(view, namespace), given)
+  const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
+  const isExact = !isPath(given) || view.volume(name) !== undefined
+  const bound = isExact
+    ? []
+    : [...view.volumes()].map((each) => each.name).filter((each) => sourceOf(each) === given && isOwn(each))
+  if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
+  if (bound.length <= 1) return bound[0] ?? name
+  const names = bound.map(unscopedData)
   const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+}
+
+/** Until here a volume has the name of its binding. */
+function shown(volume: Volume): Volume {
+  return volume.namespace === undefined ? volume : { ...volume, name: unscopedData(volume.name) }
+}
+
+/**
+ * The tables do not know the volumes of global services, so the engines are asked.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export async function refuseUnboundVolumes(world: VolumeWorld, namespace: string): Promise<void> {
+  const left = (await listVolumes(world)).filter((volume) => volume.namespace === namespace).map((volume) => shown(volume).name)
+  if (left.length === 0) return
+  const words = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
 }
 
 function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
@@ -128,7 +154,7 @@ async function deleteData(
   { deadlineMs }: CallContext,
 ): Promise<void> {
   if (services.length > 0) {
-    const words = `volume ${name} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
+    const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
   }
   if (isPath(name)) return
@@ -142,11 +168,8 @@ async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {
   throw noSuchVolume(name)
 }
 
-function noSuchVolume(name: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
-  return new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${name}: there is none; see the list of volumes`, {
-    kind: 'volume',
-    ref: name,
-  })
+function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${ref}: there is none; see the list of volumes`, { kind: 'volume', ref })
 }
 
 /** Leaves out the engines' volumes that the cluster neither created nor adopted. */
@@ -166,7 +189,8 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
   const users = usersByVolume(view)
   return [...copies.keys()].sort().map((name) => {
     const { node, nodeName } = homeOf(view, name) ?? {}
-    return { name, node, nodeName, services: [...(users.get(name) ?? [])].sort(), copies: copies.get(name) ?? [] }
+    const services = [...(users.get(name) ?? [])].sort()
+    return { name, ...inNamespace(namespaceOfData(view, name)), node, nodeName, services, copies: copies.get(name) ?? [] }
   })
 }
 
@@ -177,8 +201,11 @@ function usersByVolume(view: View): ReadonlyMap<string, ReadonlySet<string>> {
     const spec = view.spec(service, specVersion)
     if (spec === undefined) return
     const paths = dataOf(spec, service, slot).flatMap(({ name, binds }) => (binds && isPath(name) ? [name] : []))
-    for (const name of [...volumesOf(spec, service, slot), ...paths])
-      users.set(name, (users.get(name) ?? new Set<string>()).add(spec.name))
+    for (const name of [...volumesOf(spec, service, slot), ...paths]) {
+      const namespace = namespaceOf(spec.task)
+      const user = namespaceOfData(view, name) === namespace ? spec.name : `${namespace}/${spec.name}`
+      users.set(name, (users.get(name) ?? new Set<string>()).add(user))
+    }
   }
   for (const { id, specVersion, spec, previous } of view.services()) {
     if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue

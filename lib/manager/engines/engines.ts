@@ -6,6 +6,8 @@ import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { closedSocketWords, engineDriverOf } from '../../model/driver-status.js'
 import { digestForm } from '../../model/image.js'
+import { softwareOf } from '../../model/level.js'
+import { type InNamespace, namespacesLevel } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
 
@@ -88,9 +90,11 @@ export class Engines {
   /**
    * The ready nodes that may use an engine and meet the constraints, managers first.
    * @param driver Leaves out the engines of other drivers.
+   * @param owner For a namespace, leaves out the releases that would answer as if `default` had asked.
    */
-  nodes(constraints: readonly string[] = [], driver?: string): readonly Node[] {
+  nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
     const hasEngine = (node: Node): boolean => {
+      if (owner.namespace !== undefined && (softwareOf(node)?.level ?? 1) < namespacesLevel) return false
       const own = engineDriverOf(node)
       if (own === undefined || own !== (driver ?? own)) return false
       return !node.description?.driverStatus?.[own]?.trouble?.endsWith(closedSocketWords)

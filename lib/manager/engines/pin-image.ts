@@ -1,4 +1,5 @@
 /** Resolves the tag of a spec at deploy. Workers receive no credentials for this. */
+
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { RegistryAnswer } from '../../drivers/engine-store.js'
 import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
@@ -6,7 +7,9 @@ import { declarationsIn } from '../../model/driver-status.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
 import type { Node } from '../../model/node.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
+import type { CallContext } from '../control/handlers.js'
 import type { ControlWorld } from '../control/world.js'
 import {
   choosePin,
@@ -30,8 +33,10 @@ const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
 const shareOfDeadline = 0.8
 
-export async function pinImage(world: ImageWorld, given: ServiceSpec, deadlineMs: number): Promise<ServiceSpec> {
-  return (await findImagePin(world, given, deadlineMs)).spec
+type PinCall = Pick<CallContext, 'namespace' | 'deadlineMs'>
+
+export async function pinImage(world: ImageWorld, given: ServiceSpec, call: PinCall): Promise<ServiceSpec> {
+  return (await findImagePin(world, given, call)).spec
 }
 
 /**
@@ -41,7 +46,7 @@ export async function pinImage(world: ImageWorld, given: ServiceSpec, deadlineMs
 export async function findImagePin(
   world: ImageWorld,
   spec: ServiceSpec,
-  deadlineMs: number,
+  { namespace, deadlineMs }: PinCall,
 ): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
   const { engines, store, clock } = world
   const { localImage: _void, ...task } = spec.task
@@ -54,22 +59,30 @@ export async function findImagePin(
   const { registry } = parseImage(image)
   if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
-  const suitable = engines.nodes(spec.placement?.constraints, driver)
-  const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver)).slice(0, enginesAskedMax)
-  const found = await engines.askAll(asked, 'findImage', { image }, lookUpMs)
-  const known = lastDeployed(store.view(), image, spec.name)
+  const owner = scopedIn(store.view(), namespace)
+  const suitable = engines.nodes(spec.placement?.constraints, driver, owner)
+  const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesAskedMax)
+  const found = await engines.askAll(asked, 'findImage', { image, ...owner }, lookUpMs)
+  const known = lastDeployed(store.view(), image, spec.name, namespace)
   const hasCopy = known !== undefined || found.some(({ answer }) => answer.id !== undefined)
   const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
   const { holdings, answer } = await askAbout(image, held, (reference) =>
-    askRegistry(world, reference, can.store ? found[0]?.node : 'leader', Math.max(1, Math.min(withinMs, endMs - clock.now()))),
+    askRegistry(
+      world,
+      namespace,
+      reference,
+      can.store ? found[0]?.node : 'leader',
+      Math.max(1, Math.min(withinMs, endMs - clock.now())),
+    ),
   )
-  const was = store.view().serviceByName(spec.name)?.spec.task
+  const was = store.view().serviceByName(spec.name, namespace)?.spec.task
   const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
   const pin = choosePin(image, answer, withoutDigests(holdings, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
-  const why = answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry))
+  const why =
+    answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry, namespace))
   if (pin === undefined && was !== undefined && isPinned(was))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
   const digest = pin?.image?.split('@')[1]
@@ -103,9 +116,9 @@ async function askAbout(
   return { holdings, answer: proofs.find((proof) => proof?.type === 'unreachable') ?? (await ask(image)) }
 }
 
-/** Looks in all services, the latest first, and then in their earlier versions. The named service leads both parts. */
-function lastDeployed(view: View, image: string, name: string): Deployed | undefined {
-  const services = [...view.services()].sort(
+/** Looks in the namespace's services, the latest first, and then in their earlier versions. The named service leads both parts. */
+function lastDeployed(view: View, image: string, name: string, namespace: string): Deployed | undefined {
+  const services = [...view.servicesIn(namespace)].sort(
     (a, b) => Number(b.spec.name === name) - Number(a.spec.name === name) || b.updatedAtMs - a.updatedAtMs,
   )
   const earlier = ({ id, previous, kept = [] }: Service) => [
@@ -130,13 +143,14 @@ function lastDeployed(view: View, image: string, name: string): Deployed | undef
  */
 async function askRegistry(
   world: ImageWorld,
+  namespace: string,
   image: string,
   node: Node | 'leader' | undefined,
   withinMs: number,
 ): Promise<RegistryAnswer | undefined> {
   const { engines } = world
   const reference = parseImage(image)
-  const credentials = credentialsFor(world, reference.registry)
+  const credentials = credentialsFor(world, reference.registry, namespace)
   if (typeof node === 'object' && (credentials === undefined || node.role === 'manager')) {
     return await engines
       .ask(node.id, 'askRegistry', { image, ...(credentials && { credentials }) }, withinMs)
@@ -157,7 +171,7 @@ export async function isInsecure(engines: Engines, registry: string): Promise<bo
   return answers.length > 0 && answers.every(({ answer }) => answer)
 }
 
-export function credentialsFor(world: ImageWorld, registry: string): Credentials | undefined {
-  const login = world.store.view().registry(registry)
+export function credentialsFor(world: ImageWorld, registry: string, namespace: string | undefined): Credentials | undefined {
+  const login = world.store.view().registry(registry, namespace)
   return login && { username: login.username, password: new TextDecoder().decode(world.openSecret(login)) }
 }

@@ -1,12 +1,11 @@
 /** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
 
-import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import type { CallContext } from '../control/handlers.js'
 import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
-import { adoptVolumes } from '../volumes/adopt.js'
+import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type ImageWorld, pinImage } from './pin-image.js'
 
 export interface PreparedSpec {
@@ -26,10 +25,8 @@ export async function prepareSpec(
   // A retried request must get its first outcome, even if the registry has gone since.
   if (given.task.image === undefined || view.outcomeOf(head.requestId) !== undefined) return { spec: given, adopted: [] }
   const [spec, adopted] = await Promise.all([
-    pinImage(world, given, head.deadlineMs),
-    given.task.mounts === undefined
-      ? []
-      : adoptVolumes(view, world.engines, [{ service, spec: resolveServiceSpec(given, undefined, head.namespace).resolved }]),
+    pinImage(world, given, head),
+    given.task.mounts === undefined ? [] : adoptVolumes(view, world.engines, [plannedIn(view, head.namespace, service, given)]),
   ])
   return { spec, adopted }
 }

@@ -1,10 +1,13 @@
 /** Finds the volumes of a spec that an engine has already. */
+
 import { SkeinError } from '../../base/errors.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import type { Node } from '../../model/node.js'
-import type { ResolvedServiceSpec } from '../../model/service.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../model/service.js'
 import { boundVolumesOf, volumesOf } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { hasMarks } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { type Answered, type Engines, lookUpMs } from '../engines/engines.js'
@@ -14,6 +17,12 @@ export interface Planned {
   /** The service's id, or an empty text for a service that does not exist yet. */
   readonly service: string
   readonly spec: ResolvedServiceSpec
+}
+
+/** The spec's secrets, configs and networks need not exist yet. */
+export function plannedIn(view: View, namespace: string, service: string, given: ServiceSpec): Planned {
+  const { resolved } = resolveServiceSpec(given)
+  return { service, spec: { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } } }
 }
 
 export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>

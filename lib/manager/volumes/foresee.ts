@@ -2,6 +2,7 @@
 
 import { driverOf } from '../../model/driver-abilities.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
+import type { Scoped } from '../../model/scope.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { dataOf, imagePathsOf, unboundWords } from '../../model/volume.js'
 import type { Engines } from '../engines/engines.js'
@@ -14,13 +15,14 @@ const withinMs = 1_000
 export async function imageVolumeWarning(
   engines: Pick<Engines, 'nodes' | 'askAll'>,
   spec: ServiceSpec,
+  owner: Scoped = {},
 ): Promise<string | undefined> {
   const { image, mounts } = spec.task
   if (image === undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
   if (resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)) return undefined
-  const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task)).slice(0, enginesAskedMax)
-  const found = await engines.askAll(asked, 'findImage', { image }, withinMs)
+  const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
+  const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
   const paths = imagePathsOf(
     found.flatMap(({ answer }) => answer.volumes ?? []),
     mounts,

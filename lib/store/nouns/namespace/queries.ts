@@ -1,9 +1,14 @@
 /** Looks namespaces up, and says what they hold. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
-import { defaultNetwork } from '../../../model/network.js'
+import { loginPlaceOf } from '../../../model/image.js'
 import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel } from '../../../model/namespace.js'
+import { defaultNetwork } from '../../../model/network.js'
+import type { Scoped } from '../../../model/scope.js'
+import { unscopedData } from '../../../model/volume.js'
 import type { Need } from '../../operation.js'
 import type { View } from '../../view.js'
+import { namespaceOfData } from '../volume/queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
 export function findNamespace(view: Pick<View, 'namespace'>, name: string): Namespace {
@@ -16,6 +21,13 @@ export function findNamespace(view: Pick<View, 'namespace'>, name: string): Name
 /** Every operation that creates something checks this, because the namespace may have been removed since the call began. */
 export function checkNamespace(view: Pick<View, 'namespace'>, namespace: string | undefined): void {
   if (namespace !== undefined && namespace !== defaultNamespace) findNamespace(view, namespace)
+}
+
+/** What acts for the namespace in an engine. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+export function scopedIn(view: Pick<View, 'namespace'>, namespace: string | undefined): Scoped {
+  return namespace === undefined || namespace === defaultNamespace
+    ? {}
+    : { namespace, namespaceId: findNamespace(view, namespace).id }
 }
 
 /** For the `needs` of an operation with an optional `namespace`. */
@@ -31,6 +43,12 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     'removed services whose tasks still stop': [...view.servicesOfTasksIn(namespace)].filter((id) => !view.service(id)),
     secrets: names(view.secretsIn(namespace)),
     configs: names(view.configsIn(namespace)),
+    volumes: names(view.volumes())
+      .filter((name) => namespaceOfData(view, name) === namespace)
+      .map(unscopedData),
+    'registry logins': [...view.registries()]
+      .map(loginPlaceOf)
+      .flatMap((place) => (place.namespace === namespace ? place.registry : [])),
     networks: names(view.networksIn(namespace)).filter((name) => name !== defaultNetwork.name),
   }
 }

@@ -1,6 +1,6 @@
-/** The cluster's logins to registries, by host and port. */
+/** The logins to registries, by namespace, host and port. */
 
-import type { RegistryLogin } from '../../../model/image.js'
+import { loginIdOf, type RegistryLogin } from '../../../model/image.js'
 import { bytes, number, string } from '../../../wire/decode.js'
 import { resealed, unsealed } from '../../backup-rule.js'
 import { fields, plain, text } from '../../forms.js'
@@ -23,7 +23,10 @@ export const registries = noun({
     const registry = new SortedTable<RegistryLogin>()
     return {
       tables: { registry },
-      view: { registry: (id: string) => registry.get(id), registries: (): Iterable<RegistryLogin> => registry.values() },
+      view: {
+        registry: (host: string, namespace: string | undefined) => registry.get(loginIdOf(namespace, host)),
+        registries: (): Iterable<RegistryLogin> => registry.values(),
+      },
     }
   },
 })

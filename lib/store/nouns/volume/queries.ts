@@ -1,7 +1,9 @@
 /** Looks up where volumes are. Pure. */
+
 import { levelOf } from '../../../model/level.js'
+import { defaultNamespace } from '../../../model/namespace.js'
 import type { Task } from '../../../model/task.js'
-import { dataOf, isPath, marksLevel, type SlotData } from '../../../model/volume.js'
+import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../model/volume.js'
 import type { View } from '../../view.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */
@@ -17,6 +19,12 @@ export function homeOf(view: View, volume: string): VolumeHome | undefined {
   if (binding?.node === undefined) return undefined
   const node = view.node(binding.node) ?? view.nodeByName(binding.nodeName)
   return { volume, node: node?.id ?? binding.node, nodeName: node?.name ?? binding.nodeName }
+}
+
+/** What a removed namespace has left on a node belongs to `default`, where the cluster's admin can delete it. */
+export function namespaceOfData(view: Pick<View, 'namespace'>, name: string): string {
+  const { namespace, namespaceId } = ownerOfData(name)
+  return namespace !== undefined && view.namespace(namespace)?.id === namespaceId ? namespace : defaultNamespace
 }
 
 export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
