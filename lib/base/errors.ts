@@ -73,6 +73,20 @@ export interface ErrorDetail {
   ERR_SKEIN_WIRE_VERSION: { readonly ours: number; readonly theirs: number }
   /** The caller's role may not do this. */
   ERR_SKEIN_FORBIDDEN: { readonly role: string; readonly verb: string }
+  /** The change would take a namespace over a quota, or the quota below its use. Nothing was changed. The cluster's admin sets quotas. */
+  ERR_SKEIN_OVER_QUOTA: {
+    readonly namespace: string
+    readonly quota: string
+    readonly limit: number
+    readonly used: number
+    readonly more: number
+  }
+  /** The namespace may not use these settings, hosts or ports until the cluster's admin allows them. `path` is that of the first. */
+  ERR_SKEIN_NOT_ALLOWED: {
+    readonly namespace: string
+    readonly path: string
+    readonly problems: readonly { readonly service?: string; readonly path: string; readonly why: string }[]
+  }
   /** The node was removed from the cluster and may not come back under its id. */
   ERR_SKEIN_REMOVED: { readonly node: string }
   /** Bytes from a peer or a disk do not decode; `path` says where. */

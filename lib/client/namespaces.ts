@@ -4,18 +4,21 @@ import type { Namespaces } from '../contract/namespaces.js'
 import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
 import { type Calls, filterOf, shownKeys } from './calls.js'
 
+const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight']
+
 export function namespacesOver({ call }: Calls): Namespaces {
   return {
     async create(spec, o) {
-      refuseUnknown('namespaces.create', spec, ['name', 'labels'], shownKeys)
-      const { name, labels = {} } = spec
-      return await call('namespaces.create', { name, labels }, o)
+      refuseUnknown('namespaces.create', spec, ['name', ...settingKeys], shownKeys)
+      const { name, labels = {}, ...settings } = spec
+      return await call('namespaces.create', { name, labels, settings }, o)
     },
     get: (name, o) => call('namespaces.get', { name }, o),
     list: async (filter = {}, o) => await call('namespaces.list', { filter: filterOf('namespaces.list', filter) }, o),
     async update(name, change, o) {
-      refuseUnknown('namespaces.update', change, ['labels'])
-      return await call('namespaces.update', { name, labels: change.labels ?? {} }, o)
+      refuseUnknown('namespaces.update', change, ['version', ...settingKeys])
+      const { labels = {}, version, ...settings } = change
+      return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },
     remove: async (name, o) => void (await call('namespaces.remove', { name }, o)),
   }

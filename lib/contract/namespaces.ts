@@ -1,27 +1,37 @@
 /** Namespaces: one for each team. */
 
 import * as v from 'valibot'
+import type { NamespaceSettings, SettingsChange } from '../model/namespace-settings.js'
+import type { Quota, QuotaUse } from '../model/quota.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
-import { byFilter, labelChange, labels, shortText } from './schemas.js'
+import { byFilter, count, labelChange, labels, shortText } from './schemas.js'
 
 /** The objects of one team. Every cluster has `default`, for calls that name none. */
-export interface Namespace extends Meta {
+export interface Namespace extends Meta, NamespaceSettings {
   /** Unique in the cluster. */
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
 }
 
-export interface NamespaceSpec {
+export interface NamespaceDetail extends Namespace {
+  /** Each quota that holds, beside its use. */
+  readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
+}
+
+export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
-export interface NamespaceChange {
+/** A list replaces the namespace's list. */
+export interface NamespaceChange extends SettingsChange {
+  /** Refuses the change unless the namespace still has this version. */
+  readonly version?: number
   /** Added to the labels. Null removes a label. */
   readonly labels?: Readonly<Record<string, string | null>>
 }
@@ -29,15 +39,19 @@ export interface NamespaceChange {
 export interface Namespaces {
   /**
    * Creates a namespace, with a network `default` of its own.
-   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PORT_IN_USE (a host or port is taken)
    */
-  create(spec: NamespaceSpec, o?: Call): Promise<Namespace>
+  create(spec: NamespaceSpec, o?: Call): Promise<NamespaceDetail>
   /** Looks up by name. @throws ERR_SKEIN_NOT_FOUND */
-  get(name: string, o?: Call): Promise<Namespace>
+  get(name: string, o?: Call): Promise<NamespaceDetail>
   /** Lists the namespaces that the caller may use, including `default`. */
   list(filter?: Filter, o?: Call): Promise<List<Namespace>>
-  /** Changes what `change` names, and keeps the rest. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN */
-  update(name: string, change: NamespaceChange, o?: Call): Promise<Namespace>
+  /**
+   * Changes what `change` names, and keeps the rest.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_OVER_QUOTA (a quota below present use), ERR_SKEIN_PORT_IN_USE,
+   * ERR_SKEIN_PRECONDITION (a service uses what the change takes away), ERR_SKEIN_VERSION_CONFLICT
+   */
+  update(name: string, change: NamespaceChange, o?: Call): Promise<NamespaceDetail>
   /** Removes an empty namespace. @throws ERR_SKEIN_PRECONDITION with what the namespace still holds, and for `default` */
   remove(name: string, o?: Call): Promise<void>
 }
@@ -47,8 +61,8 @@ const byName = v.strictObject({ name: shortText })
 /** @internal */
 export const namespaceVerbs = {
   'namespaces.create': verb({
-    params: v.strictObject({ name: v.string(), labels }),
-    result: returns<Namespace>(),
+    params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()) }),
+    result: returns<NamespaceDetail>(),
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
@@ -56,7 +70,7 @@ export const namespaceVerbs = {
   }),
   'namespaces.get': verb({
     params: byName,
-    result: returns<Namespace>(),
+    result: returns<NamespaceDetail>(),
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
@@ -74,8 +88,13 @@ export const namespaceVerbs = {
     isList: true,
   }),
   'namespaces.update': verb({
-    params: v.strictObject({ name: shortText, labels: labelChange.entries.labels }),
-    result: returns<Namespace>(),
+    params: v.strictObject({
+      name: shortText,
+      labels: labelChange.entries.labels,
+      settings: v.optional(v.unknown()),
+      version: v.optional(count),
+    }),
+    result: returns<NamespaceDetail>(),
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',

@@ -68,6 +68,11 @@ export function driverOf(task: Pick<Needs, 'driver' | 'image'>): string {
   return task.driver ?? (isContainer(task) ? defaultImageDriver : defaultCommandDriver)
 }
 
+/** True for the built-in drivers whose tasks run on the node itself, with the peer's rights. */
+export function runsOnHost(driver: string): boolean {
+  return builtIn.get(driver)?.images === false
+}
+
 /** A task with an image has a file system and an address of its own. Only a driver with `images` gets such a task. */
 export function isContainer({ image }: Pick<Needs, 'image'>): boolean {
   return image !== undefined

@@ -1,5 +1,6 @@
 /** A namespace holds one team's objects. Records of `default` name no namespace, so they keep the bytes of earlier releases. */
 
+import type { NamespaceSettings } from './namespace-settings.js'
 import { check, text } from './validate.js'
 
 export const defaultNamespace = 'default'
@@ -20,7 +21,7 @@ export interface InNamespace {
 }
 
 /** The replicated record. Its id is also the id of the namespace's network `default`. */
-export interface Namespace {
+export interface Namespace extends NamespaceSettings {
   readonly id: string
   readonly name: string
   readonly labels: Readonly<Record<string, string>>

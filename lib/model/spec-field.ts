@@ -1,4 +1,5 @@
 /** The columns of a row in `spec-fields`, and the type that demands one row for each field. */
+import type { TenantRule } from './tenant.js'
 import { object, optional, type Schema } from './validate.js'
 
 /** What a new value does to a service's tasks. A field that holds objects has the strongest value of their fields. */
@@ -23,6 +24,8 @@ export interface Field extends Facts {
   /** With `fields`, the default is an object of those fields, and a function receives that object's schema to wrap it. */
   readonly schema?: Schema | ((ofFields: Schema) => Schema)
   readonly isRequired?: true
+  /** Whether a namespace other than `default` may set the field. Left out: no. See `tenant`. */
+  readonly tenant?: TenantRule
   /** Left out if it depends on other fields. See `withDefaults` for who applies it. */
   readonly default?: unknown
   readonly fields?: Fields

@@ -165,6 +165,7 @@ export function listOf<Item extends v.GenericSchema>(item: Item, itemsMax: numbe
 }
 
 export const optional = v.optional
+export const nullable = v.nullable
 export const anything = v.unknown
 
 function isPlainObject(value: unknown): value is Record<string, unknown> {

@@ -1,11 +1,13 @@
 /** The verbs about namespaces. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { Namespace, namespaceVerbs } from '../../contract/namespaces.js'
+import type { Namespace, NamespaceDetail, namespaceVerbs } from '../../contract/namespaces.js'
 import { homeOf } from '../../contract/principal.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/namespace.js'
+import { checkSettings } from '../../model/namespace-settings.js'
 import { contentsOf, findNamespace } from '../../store/nouns/namespace/queries.js'
+import { quotas, usageOf } from '../../store/nouns/namespace/quotas.js'
 import type { View } from '../../store/view.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
@@ -20,15 +22,20 @@ export function namespaceHandlers(
 ): Handlers<keyof typeof namespaceVerbs> {
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
+  const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
   return {
-    'namespaces.create': async ({ name, labels }, context) => {
+    'namespaces.create': async ({ name, labels, settings: given = {} }, context) => {
+      const settings = checkSettings(given, quotas)
       const id = idFrom(context.requestId)
-      await submit([{ op: 'namespace.create', id, name: checkNamespaceName(name), labels: checkLabels(labels) }], context)
-      return present(recordOf(name))
+      await submit(
+        [{ op: 'namespace.create', id, name: checkNamespaceName(name), labels: checkLabels(labels), settings }],
+        context,
+      )
+      return shown(name)
     },
     'namespaces.get': async ({ name }, { principal }) => {
       refuseForeign(principal, name, 'namespaces.get')
-      return present(recordOf(name))
+      return shown(name)
     },
     'namespaces.list': async ({ filter }, { principal }) => {
       const home = homeOf(principal)
@@ -36,10 +43,21 @@ export function namespaceHandlers(
       const found = all.filter((each) => fits(each, filter)).sort(byName)
       return { items: found.map(present), version: view().version, stale: false }
     },
-    'namespaces.update': async ({ name, labels }, context) => {
+    'namespaces.update': async ({ name, labels, settings = {}, version }, context) => {
       refuseDefault(name, 'changed')
-      await submit([{ op: 'namespace.update', name, labels }], context)
-      return present(recordOf(name))
+      await submit(
+        [
+          {
+            op: 'namespace.update',
+            name,
+            labels,
+            settings: checkSettings(settings, quotas),
+            ...(version !== undefined && { ifVersion: version }),
+          },
+        ],
+        context,
+      )
+      return shown(name)
     },
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
@@ -56,8 +74,8 @@ function defaultOf(view: View): NamespaceRecord {
   return { id: defaultNamespace, name: defaultNamespace, labels: {}, createdAtMs: atMs, updatedAtMs: atMs, version: 0 }
 }
 
-function present({ id, name, labels, version, createdAtMs, updatedAtMs }: NamespaceRecord): Namespace {
-  return { id, name, labels, version, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
+function present({ createdAtMs, updatedAtMs, ...rest }: NamespaceRecord): Namespace {
+  return { ...rest, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
 }
 
 function refuseDefault(name: string, done: 'changed' | 'removed'): void {

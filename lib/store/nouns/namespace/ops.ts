@@ -2,39 +2,55 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, namespacesMax } from '../../../model/namespace.js'
+import { type SettingsChange, withSettings } from '../../../model/namespace-settings.js'
 import { defaultNetwork } from '../../../model/network.js'
-import { record, string } from '../../../wire/decode.js'
+import { anything, natural, optional, type Reader, record, string } from '../../../wire/decode.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { changeSettings } from './change.js'
 import { contentsOf, findNamespace } from './queries.js'
 
 /** The most objects of one sort that an error lists. */
 const namedMax = 5
 
+/** The leader has validated the change. */
+const settings = optional(record(anything) as Reader<SettingsChange>)
+
 export const namespaceOps = {
   /** Also creates the namespace's network `default`, with the same id. */
-  'namespace.create': operation({ level: 5, fields: { id: string, name: string, labels: record(string) } }, (draft, op) => {
-    const { id, name } = op
-    const { tables, atMs, version } = draft
-    if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
-      const words = `namespace ${name} exists already; use it, or choose another name`
-      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'namespace', name })
-    }
-    if (tables.namespaceCount() >= namespacesMax) {
-      const words = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
-      throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'namespaces', size: namespacesMax + 1, limit: namespacesMax })
-    }
-    const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
-    draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
-    draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
-  }),
+  'namespace.create': operation(
+    { level: 5, fields: { id: string, name: string, labels: record(string), settings } },
+    (draft, op) => {
+      const { id, name } = op
+      const { tables, atMs, version } = draft
+      if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
+        const words = `namespace ${name} exists already; use it, or choose another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'namespace', name })
+      }
+      if (tables.namespaceCount() >= namespacesMax) {
+        const words = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'namespaces', size: namespacesMax + 1, limit: namespacesMax })
+      }
+      const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
+      draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
+      draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
+      changeSettings(draft, withSettings(findNamespace(tables, name), op.settings ?? {}))
+    },
+  ),
   /** A null value removes a label. */
-  'namespace.update': operation({ level: 5, fields: { name: string, labels: record(labelChange) } }, (draft, op) => {
-    const was = findNamespace(draft.tables, op.name)
-    const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
-    draft.write({ kind: 'namespace', key: op.name, record })
-  }),
+  'namespace.update': operation(
+    { level: 5, fields: { name: string, labels: record(labelChange), settings, ifVersion: optional(natural) } },
+    (draft, op) => {
+      const was = findNamespace(draft.tables, op.name)
+      if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
+        const words = `namespace ${op.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: op.ifVersion, current: { version: was.version } })
+      }
+      const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
+      changeSettings(draft, withSettings(record, op.settings ?? {}))
+    },
+  ),
   /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
   'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
     const { id } = findNamespace(draft.tables, name)

@@ -14,6 +14,7 @@ import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
 
 export const networkOps = {
   'network.create': operation(
@@ -36,6 +37,7 @@ export const networkOps = {
         const words = `network ${name} exists already; use it, or choose another name`
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
       }
+      refuseOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
       const size = tables.networkCount()
       if (size >= networksOfClusterMax) {
         const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`

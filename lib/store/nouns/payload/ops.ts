@@ -9,14 +9,16 @@ import type { Draft } from '../../draft.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
+import { labelBytes } from '../namespace/demand.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
 
 export const payloadOps = {
   /** The leader sealed the value for this id, so the log never holds the plaintext. */
   'secret.create': operation(
     { level: 1, fields: { id: string, name: string, labels: record(string), sealed: bytes, namespace: optional(string) } },
     (draft, op) => {
-      const { id, name, labels, ...rest } = newHead(draft, 'secret', op)
+      const { id, name, labels, ...rest } = newHead(draft, 'secret', op, op.sealed)
       draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
     },
     needOfNamespace,
@@ -24,7 +26,7 @@ export const payloadOps = {
   /** Only labels may change. A null value removes a label. */
   'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
     const was = draft.tables.secret(id) ?? missing('secret', id)
-    draft.write({ kind: 'secret', key: id, record: relabelled(draft, was, labels) })
+    draft.write({ kind: 'secret', key: id, record: relabelled(draft, 'secret', was, labels) })
   }),
   /** Refused while a service's spec uses the secret. */
   'secret.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
@@ -34,7 +36,7 @@ export const payloadOps = {
   'config.create': operation(
     { level: 1, fields: { id: string, name: string, labels: record(string), data: bytes, namespace: optional(string) } },
     (draft, op) => {
-      const { id, name, labels, ...rest } = newHead(draft, 'config', op)
+      const { id, name, labels, ...rest } = newHead(draft, 'config', op, op.data)
       draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
     },
     needOfNamespace,
@@ -42,7 +44,7 @@ export const payloadOps = {
   /** Only labels may change. A null value removes a label. */
   'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
     const was = draft.tables.config(id) ?? missing('config', id)
-    draft.write({ kind: 'config', key: id, record: relabelled(draft, was, labels) })
+    draft.write({ kind: 'config', key: id, record: relabelled(draft, 'config', was, labels) })
   }),
   /** Refused while a service's spec uses the config. */
   'config.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
@@ -55,6 +57,7 @@ function newHead(
   { tables, atMs, version }: Draft,
   kind: PayloadKind,
   { id, name, labels, namespace }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace'>,
+  value: Uint8Array,
 ): PayloadHead {
   checkNamespace(tables, namespace)
   if (tables.payload(kind, id) !== undefined)
@@ -63,13 +66,20 @@ function newHead(
     const words = `${kind} ${name} exists already, and its value never changes; give the new value another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
   }
+  const subject = `${kind} ${name}`
+  refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
+  refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more: value.length + labelBytes(labels) })
   return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version, ...inNamespace(namespace) }
 }
 
 function relabelled<Payload extends PayloadHead>(
-  { atMs, version }: Draft,
+  { tables, atMs, version }: Draft,
+  kind: PayloadKind,
   was: Payload,
   labels: Readonly<Record<string, string | null>>,
 ): Payload {
-  return { ...was, labels: mergeLabels(was.labels, labels), updatedAtMs: atMs, version }
+  const merged = mergeLabels(was.labels, labels)
+  const more = labelBytes(merged) - labelBytes(was.labels)
+  refuseOverQuota(tables, was.namespace, `${kind}Bytes`, { subject: `${kind} ${was.name}`, more })
+  return { ...was, labels: merged, updatedAtMs: atMs, version }
 }

@@ -1,0 +1,43 @@
+/** The most that one namespace may use of each thing. The defaults are in docs/reference/limits.md. */
+export interface Quota {
+  /** Processors that all tasks reserve, such as 2.5. */
+  readonly cpus?: number
+  /** Memory that all tasks reserve. */
+  readonly memoryBytes?: number
+  /** The processor limits of all tasks together. */
+  readonly limitCpus?: number
+  /** The memory limits of all tasks together. */
+  readonly limitMemoryBytes?: number
+  /** Tasks that the services ask for at once. */
+  readonly tasks?: number
+  /** Services, including jobs. */
+  readonly services?: number
+  /** The sizes of the services' specs, each counted once for every task. */
+  readonly specBytes?: number
+  /** HTTP routes of all services. */
+  readonly routes?: number
+  /** Ports of all services, published or not. */
+  readonly ports?: number
+  /** Networks other than `default`. */
+  readonly networks?: number
+  /** The number of secrets. */
+  readonly secrets?: number
+  /** The encrypted values and the labels of all secrets. */
+  readonly secretBytes?: number
+  /** The number of configs. */
+  readonly configs?: number
+  /** The data and the labels of all configs. */
+  readonly configBytes?: number
+}
+
+export type QuotaName = keyof Quota
+
+/** One quota of a namespace, beside its use. */
+export interface QuotaUse {
+  /** What the numbers measure. */
+  readonly unit: 'count' | 'bytes' | 'cpus'
+  /** Absent where the quota bounds something momentary, which the managers do not record. */
+  readonly used?: number
+  /** The quota that the admin set, or else the default. Absent: no bound. */
+  readonly limit?: number
+}
