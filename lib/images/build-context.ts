@@ -5,10 +5,10 @@ import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
 import { posix, resolve } from 'node:path'
 import { toBytes } from '../base/bytes.js'
 import { messageOf } from '../base/errors.js'
+import { IgnoreRules } from '../files/ignore-rules.js'
+import { archiveEnd, headerOf, paddingOf } from '../files/tar.js'
 import { readDockerfile } from '../model/dockerfile.js'
 import { invalid } from '../model/validate.js'
-import { IgnoreRules } from './dockerignore.js'
-import { archiveEnd, headerOf, paddingOf } from './tar.js'
 
 /** Files by their relative paths. */
 type Files = Readonly<Record<string, string | Uint8Array>>

@@ -5,8 +5,8 @@ import { buffer } from 'node:stream/consumers'
 import fc from 'fast-check'
 import t from 'tap'
 import { ContextFile } from '../../lib/drivers/docker/build/context-file.js'
+import { archiveEnd, headerOf, paddingOf } from '../../lib/files/tar.js'
 import { openContext } from '../../lib/images/index.js'
-import { archiveEnd, headerOf, paddingOf } from '../../lib/images/tar.js'
 
 t.test('tar reads the context, without what .dockerignore excludes', async (t) => {
   const long = 'n'.repeat(150)

@@ -51,7 +51,7 @@ export class ContextFile {
     return this.#read(0, this.#sizeBytes)
   }
 
-  /** Reads the format that `images/tar` writes. Parents come before their children, and missing parents are added. */
+  /** Reads the format that `files/tar` writes. Parents come before their children, and missing parents are added. */
   async entries(): Promise<readonly ContextEntry[]> {
     const entries = new Map<string, ContextEntry>()
     let extended = new Map<string, string>()

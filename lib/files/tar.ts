@@ -3,17 +3,22 @@
 export interface TarEntry {
   /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
   readonly path: string
-  readonly type: 'file' | 'directory' | 'link'
+  readonly type: 'file' | 'directory' | 'link' | 'hard-link'
   readonly mode: number
   readonly sizeBytes: number
   readonly modifiedMs: number
   readonly link?: string
+  /** Default: root. */
+  readonly uid?: number
+  readonly gid?: number
 }
 
-const blockBytes = 512
-const typeFlags = { file: '0', link: '2', directory: '5' } as const
+export const blockBytes = 512
+export const typeFlags = { file: '0', 'hard-link': '1', link: '2', directory: '5' } as const
 /** The largest number that a field of eleven octal digits holds. */
 const fieldMax = 8 ** 11 - 1
+/** Owners have seven digits. */
+const ownerMax = 8 ** 7 - 1
 
 export const archiveEnd = Buffer.alloc(2 * blockBytes)
 
@@ -22,15 +27,17 @@ export function paddingOf(sizeBytes: number): Buffer {
   return Buffer.alloc((blockBytes - (sizeBytes % blockBytes)) % blockBytes)
 }
 
-/** Root owns every entry. Values that do not fit their field go into an extended header. */
+/** Values that do not fit their field go into an extended header. */
 export function headerOf(entry: TarEntry): Buffer {
-  const { path, link = '', sizeBytes, type } = entry
+  const { path, link = '', sizeBytes, type, uid = 0, gid = 0 } = entry
   const fits = (text: string): boolean => /^[ -~]{0,100}$/.test(text)
   const extended = Buffer.from(
     [
       fits(path) ? '' : paxRecord('path', path),
       fits(link) ? '' : paxRecord('linkpath', link),
       sizeBytes <= fieldMax ? '' : paxRecord('size', String(sizeBytes)),
+      uid <= ownerMax ? '' : paxRecord('uid', String(uid)),
+      gid <= ownerMax ? '' : paxRecord('gid', String(gid)),
     ].join(''),
     'latin1',
   )
@@ -47,12 +54,13 @@ function paxRecord(key: string, value: string): string {
   return `${bytes + String(bytes + String(bytes).length).length}${rest}`
 }
 
-function block({ path, mode, sizeBytes, modifiedMs, link = '' }: TarEntry, typeFlag: string): Buffer {
+function block({ path, mode, sizeBytes, modifiedMs, link = '', uid = 0, gid = 0 }: TarEntry, typeFlag: string): Buffer {
   const bytes = Buffer.alloc(blockBytes)
   const octal = (value: number, digits: number): string =>
     Math.max(0, Math.min(value, fieldMax)).toString(8).padStart(digits, '0')
-  const [owner, blankChecksum] = [octal(0, 7), ' '.repeat(8)]
-  const numbers = [octal(mode & 0o7777, 7), owner, owner, octal(sizeBytes, 11), octal(Math.floor(modifiedMs / 1000), 11)]
+  const owners = [uid, gid].map((id) => octal(Math.min(id, ownerMax), 7))
+  const blankChecksum = ' '.repeat(8)
+  const numbers = [octal(mode & 0o7777, 7), ...owners, octal(sizeBytes, 11), octal(Math.floor(modifiedMs / 1000), 11)]
   bytes.write(path, 0, 100, 'latin1')
   bytes.write(`${numbers.join('\0')}\0${blankChecksum}${typeFlag}`, 100)
   bytes.write(link, 157, 100, 'latin1')

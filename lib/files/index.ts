@@ -1,0 +1,7 @@
+/**
+ * files: tar archives, and the folders that travel in them with a deploy. Users of this room load it on first use.
+ *
+ * May import: base, model. Must never know: the tables, engines, how an archive gets from one host to another.
+ * @module
+ */
+export { readTar } from './tar-reader.js'
