@@ -42,6 +42,7 @@ export type {
   Replication,
   StateMachine,
 } from './contract/machines.js'
+export type { AuditEntry } from './contract/audit.js'
 export type { Namespace, NamespaceChange, NamespaceDetail, NamespaceSpec, Namespaces } from './contract/namespaces.js'
 export type { Endpoint, EndpointChange, EndpointFilter, Endpoints, Network, NetworkSpec, Networks } from './contract/networks.js'
 export type { DrainCall, HostReport, Node, NodeLoad, Nodes } from './contract/nodes.js'

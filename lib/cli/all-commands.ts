@@ -6,7 +6,7 @@ import { addDashboardCommand } from './commands/dashboard.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
 import { addDutyCommands } from './commands/duty.js'
-import { addEventsCommand } from './commands/events.js'
+import { addHistoryCommands } from './commands/events.js'
 import { addFenceCommand } from './commands/fence.js'
 import { addWhyCommand } from './commands/http.js'
 import { addJobCommands } from './commands/job.js'
@@ -43,7 +43,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addJobCommands(program, act)
   addStackCommands(program, act)
   addTaskCommands(program, act)
-  addEventsCommand(program, act)
+  addHistoryCommands(program, act)
   addDashboardCommand(program, act)
   addKvCommands(program, act)
   addPayloadCommands(program, act)

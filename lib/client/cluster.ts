@@ -10,7 +10,7 @@ import { OptionWarnings } from '../model/option-warnings.js'
 import { targetOf } from '../model/url-target.js'
 import { backup } from './backup.js'
 import { callsOver, followOptions } from './calls.js'
-import { events } from './events.js'
+import { historiesOver } from './events.js'
 import { follow } from './follow/follow.js'
 import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
@@ -48,7 +48,7 @@ export function clusterOver(
     ...imagesOver(calls),
     kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
-    events: (o) => events(caller, clock, o),
+    ...historiesOver(caller, clock),
     watch(o: WatchOptions = {}) {
       warnings.bareNumber('watch', o, 'since')
       refuseUnknown('watch', o, ['kinds', 'since', 'signal'], sharedOptions)

@@ -1,39 +1,59 @@
-/** The public `events`. */
+/** The public `events` and `audit`, which both read a numbered history and can follow it. */
+import type { CallHead } from '../contract/call.js'
+import type { Cluster } from '../contract/cluster.js'
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId } from '../contract/call-options.js'
-import type { ControlCaller } from '../contract/control.js'
-import type { ClusterEvent, EventOptions } from '../contract/events.js'
+import type { ControlCaller, Params } from '../contract/control.js'
+import type { EventOptions } from '../contract/events.js'
 
 /** How often a follower asks. An empty answer costs the leader one round of heartbeats. */
 const followEveryMs = 300
 
-export function events(caller: ControlCaller, clock: Clock, o: EventOptions = {}): AsyncIterable<ClusterEvent> {
-  refuseUnknown('events', o, ['since', 'follow', 'signal'], sharedOptions)
+interface Page<Item> {
+  readonly items: readonly Item[]
+  readonly newest: number
+  readonly more?: boolean
+  readonly stale?: boolean
+}
+
+type ReadPage<Item> = (params: Params<'audit.list'>, head: CallHead) => Promise<Page<Item>>
+
+export function historiesOver(caller: ControlCaller, clock: Clock): Pick<Cluster, 'events' | 'audit'> {
+  return {
+    events: (o) => history('events', (...call) => caller.call('events.list', ...call), { caller, clock }, o),
+    audit: (o) => history('audit', (...call) => caller.call('audit.list', ...call), { caller, clock }, o),
+  }
+}
+
+function history<Item>(
+  name: string,
+  read: ReadPage<Item>,
+  { caller, clock }: { readonly caller: ControlCaller; readonly clock: Clock },
+  o: EventOptions = {},
+): AsyncIterable<Item> {
+  refuseUnknown(name, o, ['since', 'follow', 'signal'], sharedOptions)
   const { since = new Date(0), follow = false } = o
   if (!types.isDate(since) || Number.isNaN(since.getTime()))
-    throw invalidOption('since', 'events: since: expected a valid Date', undefined)
-  if (typeof follow !== 'boolean') throw invalidOption('follow', 'events: follow: expected true or false', follow)
+    throw invalidOption('since', `${name}: since: expected a valid Date`, undefined)
+  if (typeof follow !== 'boolean') throw invalidOption('follow', `${name}: follow: expected true or false`, follow)
   let after = 0
-  async function* unread(): AsyncGenerator<ClusterEvent> {
-    const { items, newest, stale } = await caller.call(
-      'events.list',
-      { after, sinceMs: since.getTime() },
-      headOf('events', withoutRequestId(o)),
-    )
+  async function* unread(): AsyncGenerator<Item> {
+    const { items, newest, more, stale } = await read({ after, sinceMs: since.getTime() }, headOf(name, withoutRequestId(o)))
     if (stale === true && items.length === 0 && !follow) {
       // An empty answer has no event that could carry the mark.
-      const { voters, reachable } = (await caller.call('status', {}, headOf('events', withoutRequestId(o)))).quorum
-      const words = 'events refused: the manager has no quorum, and may lack the events of that time. Bring managers back'
+      const { voters, reachable } = (await caller.call('status', {}, headOf(name, withoutRequestId(o)))).quorum
+      const words = `${name} refused: the manager has no quorum, and may lack the events of that time. Bring managers back`
       throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, { voters, reachable })
     }
     after = Math.max(after, newest) // a manager without quorum may be behind
     yield* stale === true ? items.map((event) => ({ ...event, stale })) : items
+    if (more === true) yield* unread()
   }
-  async function* followed(): AsyncGenerator<ClusterEvent> {
+  async function* followed(): AsyncGenerator<Item> {
     const over = AbortSignal.any([o.signal, caller.stopping].filter((signal) => signal !== undefined))
     while (!over.aborted) {
       try {

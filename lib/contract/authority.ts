@@ -51,6 +51,7 @@ export const authorityVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    audit: 'always',
     level: 1,
     token: 'shown',
   }),
@@ -61,6 +62,7 @@ export const authorityVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    audit: 'always',
     level: 1,
     token: 'replaced',
   }),
@@ -79,6 +81,7 @@ export const authorityVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    audit: 'always',
     level: 1,
   }),
 }

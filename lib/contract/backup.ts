@@ -24,6 +24,7 @@ export const backupVerbs = {
     servedBy: 'manager',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    audit: 'always',
     level: 2,
     hidden: 'key',
   }),

@@ -4,6 +4,7 @@
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
+import type { AuditEntry } from './audit.js'
 import type { NodeRole } from '../model/node.js'
 import type { Authority, Tokens } from './authority.js'
 import type { BackupOptions } from './backup.js'
@@ -107,6 +108,13 @@ export interface Cluster extends Topics, Coordination {
    * for await (const { at, text } of cluster.events({ follow: true, signal })) console.log(at.toISOString(), text)
    */
   events(o?: EventOptions): AsyncIterable<ClusterEvent>
+  /**
+   * Yields who changed what, and from where, oldest first. The cluster's admin gets all namespaces, unless the call names one.
+   * @example
+   * for await (const { at, text } of cluster.audit({ follow: true, signal })) console.log(at.toISOString(), text)
+   * @throws ERR_SKEIN_FORBIDDEN for a caller that is no admin
+   */
+  audit(o?: EventOptions): AsyncIterable<AuditEntry>
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next host. */

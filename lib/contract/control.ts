@@ -1,5 +1,6 @@
 /** All verbs of the control API, collected from one file for each noun, and the interface that delivers them to a manager. */
 import { SkeinError } from '../base/errors.js'
+import { auditVerbs } from './audit.js'
 import { authorityVerbs } from './authority.js'
 import { backupVerbs } from './backup.js'
 import type { CallHead, StreamHead } from './call.js'
@@ -24,6 +25,7 @@ import { volumeVerbs } from './volumes.js'
 import { watchVerbs } from './watch.js'
 
 export const verbs = {
+  ...auditVerbs,
   ...authorityVerbs,
   ...backupVerbs,
   ...eventVerbs,

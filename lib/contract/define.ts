@@ -4,6 +4,8 @@ import type { ServiceSpec } from '../model/service.js'
 import type { CallLane } from './call.js'
 import type { NeededRole } from './principal.js'
 
+export type Auditing = 'changes' | 'always' | 'refusals'
+
 interface Common<Schema, Params, Result> {
   readonly params: Schema
   /** The answer, or one item of a stream. Write `returns<T>()`. */
@@ -12,10 +14,18 @@ interface Common<Schema, Params, Result> {
   readonly access:
     | 'everybody'
     | 'operators'
+    | 'managers'
     | (Params extends { readonly ref: string } ? 'ownNode' | 'agents' : never)
     | ('restrictedTo' extends keyof Params ? 'restricted' : never)
   /** The least role that an access key needs: see `keyRights`. */
   readonly keyRole: NeededRole
+  /**
+   * What the audit trail records. Default: `changes` for a write, except those of apps and agents, and otherwise `refusals`.
+   * - `changes`: each command that the call writes carries an entry.
+   * - `always`: an entry is stored before the leader acts. For verbs that act outside the store, or hand out access or data.
+   * - `refusals`: only calls that the caller may not make.
+   */
+  readonly audit?: Auditing | { choose(params: Params): Auditing }
   /** The level of the first release that answers it. The operations that it writes have levels of their own. */
   readonly level: number
   /** Default `other`. A call in the lane `upkeep` also overtakes the link's queue, which large writes may fill for seconds. */

@@ -140,6 +140,7 @@ export const imageVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    audit: 'always',
     level: 3,
   }),
   'builds.feed': verb({
@@ -148,6 +149,7 @@ export const imageVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    audit: 'refusals',
     level: 3,
   }),
   'builds.read': verb({
@@ -165,6 +167,7 @@ export const imageVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    audit: 'refusals',
     level: 3,
   }),
   'registries.login': verb({

@@ -187,6 +187,7 @@ export const machineVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'admin',
+    audit: 'changes',
     level: 4,
     isQueued: true,
   }),

@@ -31,6 +31,7 @@ export const accesses = {
   /** Everybody, but the verb does less for a worker's key. The gate puts such a caller's role in the parameter `restrictedTo`. */
   restricted: everybody,
   operators: { manager: 'any', operator: 'any' },
+  managers: { manager: 'any' },
   /** Operators, and a worker for its own node. */
   ownNode: { manager: 'any', operator: 'any', worker: 'own' },
   /** A node's agent, for its own node. No client may call it. */

@@ -63,6 +63,7 @@ export const routeVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    audit: 'always',
     level: 3,
   }),
   /** `addresses` are those of the URL's host, as the caller resolves it. */

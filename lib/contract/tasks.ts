@@ -143,6 +143,7 @@ export const taskVerbs = {
     servedBy: 'leader',
     access: 'operators',
     keyRole: 'deployer',
+    audit: { choose: ({ request }) => (request.type === 'exec' ? 'always' : 'refusals') },
     level: 3,
   }),
   'tasks.stats': verb({

@@ -195,6 +195,7 @@ export class Manager {
     for (const undo of this.#undo.splice(0)) undo()
     this.#firstElection.stop()
     this.machines.stop()
+    this.control.audit.stop()
     await this.#endLeadership()
     const world = this.#departureWorld()
     if (next === 'never') await leaveForGood(world)

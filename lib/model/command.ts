@@ -1,4 +1,5 @@
 /** What a log entry says besides its operations, and what applying it gives. The operations are in `store/nouns`. */
+import type { AuditFacts } from './audit.js'
 import type { TaskState } from './task.js'
 
 export interface CommandHead {
@@ -14,6 +15,8 @@ export interface CommandHead {
   readonly by: string
   /** The requester as events name it: a node id, or a client's role and host. Needs level 3. */
   readonly who?: string
+  /** Added to the audit trail if the command succeeds, so that no change is stored without its entry. Needs level 5. */
+  readonly audit?: AuditFacts
 }
 
 export interface TaskObservation {

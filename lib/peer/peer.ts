@@ -276,6 +276,9 @@ class RunningPeer implements Peer {
   get subscribe() {
     return this.#api.subscribe
   }
+  get audit() {
+ return this.#api.audit
+}
   get events() {
     return this.#api.events
   }

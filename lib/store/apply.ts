@@ -3,6 +3,7 @@
  * Source: Docker Swarm's task model.
  */
 
+import { addToAudit } from './nouns/audit/ops.js'
 import { SkeinError } from '../base/errors.js'
 import type { Outcome } from '../model/command.js'
 import { levelOf } from '../model/level.js'
@@ -32,6 +33,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   const outcome = attempt(draft, command.ops)
   const changes = draft.changes()
   if (outcome.ok) recordEvents(draft, command)
+  if (outcome.ok && command.audit !== undefined) addToAudit(draft, command.audit)
   remember(tables, command.requestId, outcome)
   return { outcome, changes }
 }

@@ -1,5 +1,6 @@
 /** Encodes and decodes log entries. Decoding is strict, because all replicas must refuse the same entries. */
 
+import { auditFacts } from './nouns/audit/ops.js'
 import { SkeinError } from '../base/errors.js'
 import { decode, encode } from '../wire/codec.js'
 import { array, number, object, optional, read, refine, string } from '../wire/decode.js'
@@ -35,5 +36,6 @@ const commandReader = object({
   wallMs: optional(number),
   by: string,
   who: optional(string),
+  audit: optional(auditFacts),
   ops: array(opReader),
 })

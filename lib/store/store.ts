@@ -1,5 +1,6 @@
 /** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
 
+import { type AuditFacts, auditLevel } from '../model/audit.js'
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
@@ -46,6 +47,8 @@ export interface SubmitOptions {
   readonly by: string
   /** See `CommandHead.who`. */
   readonly who?: string | undefined
+  /** See `CommandHead.audit`. */
+  readonly audit?: AuditFacts | undefined
   /** Milliseconds from now, default 10,000; past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number
   readonly signal?: AbortSignal | undefined
@@ -201,7 +204,9 @@ export class Store implements AsyncDisposable {
     const { requestId = makeId(this.#random), by, deadlineMs = 10_000, signal } = options
     const command: StoreCommand = { requestId, ...this.time.stamp(ops, levelOf(this.#tables.cluster)), by, ops }
     const who = (ops[0] && operationOf(ops[0]).isAnonymous) || levelOf(this.#tables.cluster) < 3 ? undefined : options.who
-    const data = encodeCommand(who === undefined ? command : { ...command, who })
+    const audit = ops.length === 0 || levelOf(this.#tables.cluster) < auditLevel ? undefined : options.audit
+    const named = who === undefined ? command : { ...command, who }
+    const data = encodeCommand(audit === undefined ? named : { ...named, audit })
     if (this.#propose === undefined) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
     }

@@ -21,7 +21,7 @@ export const areas = [
     'Nodes, certificates and backups',
     'Nodes Status Authority Tokens Level Diagnosis BackupOptions writeBackup restoreBackup',
   ],
-  ['teams', 'Namespaces, access keys and the audit trail', 'Namespaces'],
+  ['teams', 'Namespaces, access keys and the audit trail', 'Namespaces AuditEntry'],
   [
     'watching',
     'Changes, progress and events',

@@ -194,6 +194,7 @@ function plainCalls(state: FakeState): PlainCalls {
   }
   return {
     why: needsPeers,
+    audit: needsPeers,
     namespaces: { create: needsPeers, get: needsPeers, list: needsPeers, update: needsPeers, remove: needsPeers },
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver(

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ClusterEvent } from '../../contract/events.js'
+import type { ClusterEvent, EventOptions } from '../../contract/events.js'
 import { namespaceOf } from '../../model/namespace.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -8,21 +8,43 @@ import { printStream } from '../print-stream.js'
 import type { Session } from '../session.js'
 import { type LogFlags, sinceOf } from './logs.js'
 
-export function addEventsCommand(program: Command, act: Act): void {
+export function addHistoryCommands(program: Command, act: Act): void {
   addSharedOptions(program.command('events').description('what happened: changes, rollouts, failed tasks, nodes, elections'))
     .option('--since <when>', 'only events since, as 10m or 2026-01-31T12:00:00Z')
     .option('-f, --follow', 'go on with new events until interrupted')
     .addOption(allNamespacesOption())
     .action(act(showEvents))
+  addSharedOptions(program.command('audit').description('who changed what, and from where; also refusals and exec'))
+    .option('--since <when>', 'only entries since, as 10m or 2026-01-31T12:00:00Z')
+    .option('-f, --follow', 'go on with new entries until interrupted; with --format json, one object a line')
+    .addOption(allNamespacesOption().hideHelp())
+    .action(act(showAudit))
 }
 
-async function showEvents(session: Session, flags: Pick<LogFlags, 'since' | 'follow'>): Promise<ExitCode> {
+type Flags = Pick<LogFlags, 'since' | 'follow'>
+
+async function showEvents(session: Session, flags: Flags): Promise<ExitCode> {
+  const { events } = await session.cluster()
+  return await showHistory(session, flags, events, (event) => textOf(event, session.options.allNamespaces))
+}
+
+async function showAudit(session: Session, flags: Flags): Promise<ExitCode> {
+  const { audit } = await session.cluster()
+  return await showHistory(session, flags, audit, ({ at, text }) => [printable(`${at.toISOString()} ${text}`)])
+}
+
+async function showHistory<Item extends Pick<ClusterEvent, 'id' | 'stale'>>(
+  session: Session,
+  flags: Flags,
+  read: (o: EventOptions) => AsyncIterable<Item>,
+  linesOf: (item: Item) => readonly string[],
+): Promise<ExitCode> {
   const { output, signal } = session
   const options = { ...sinceOf(flags, session), follow: flags.follow ?? false, signal }
-  const events = (await session.cluster()).events(options)
-  const print = (event: ClusterEvent): void => output.value(event, textOf(event, session.options.allNamespaces), String(event.id))
+  const events = read(options)
+  const print = (event: Item): void => output.value(event, linesOf(event), String(event.id))
   if (options.follow) return await printStream(session, events, print)
-  const items: ClusterEvent[] = []
+  const items: Item[] = []
   for await (const event of events) items.push(event)
   const stale = items.some((event) => event.stale)
   if (stale) output.sayStale()

@@ -18,6 +18,7 @@ import {
 import type { Status } from '../../contract/status.js'
 import { defaultNamespace, type Sight } from '../../model/namespace.js'
 import { findNamespace } from '../../store/nouns/namespace/queries.js'
+import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { handlerTable } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
@@ -37,6 +38,7 @@ const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { 
  * fail with ERR_SKEIN_NO_QUORUM after a few election timeouts.
  */
 export class ControlServer implements ControlCaller {
+  readonly audit: Auditor
   readonly #world: ControlWorld
   readonly #handlers: Handlers<AnyVerb>
   readonly #cancellers = new Cancellers()
@@ -47,6 +49,7 @@ export class ControlServer implements ControlCaller {
     this.#world = world
     this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, () => world.leaderNode() !== undefined)
     this.#handlers = handlerTable(world)
+    this.audit = new Auditor({ clock: world.clock, logger: world.logger, control: this, view: () => world.store.view() })
   }
 
   async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
@@ -153,9 +156,13 @@ export class ControlServer implements ControlCaller {
     const handler = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const sight = sightOf(principal, head.namespace, verb)
-    const context = { ...head, ...sight, principal, requestId: requestIdIn(sight.namespace, head.requestId) }
-    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handler(params, context)
-    return this.#handleInNamespace(verb, head, sight, () => handler(params, context))
+    const requestId = requestIdIn(sight.namespace, head.requestId)
+    const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
+    const context = { ...head, ...sight, principal, requestId, audit, isNamespaceNamed: head.namespace !== undefined }
+    const handle = () =>
+      this.audit.before(verb, params, context)?.then(() => handler(params, context)) ?? handler(params, context)
+    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle()
+    return this.#handleInNamespace(verb, head, sight, handle)
   }
 
   async #handleInNamespace<T>(verb: Verb, head: CallHead, { namespace }: Sight, handle: () => Promise<T>): Promise<T> {
@@ -216,7 +223,9 @@ export class ControlServer implements ControlCaller {
     const { namespace } = sight
     if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
-    yield* handler(params, { ...sight, signal, principal })
+    const context = { ...sight, signal, principal }
+    await this.audit.before(verb, params, context)
+    yield* handler(params, context)
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */

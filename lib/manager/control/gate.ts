@@ -43,13 +43,18 @@ export class Gate {
     given: unknown,
     asked: CallHead & { readonly principal: Principal },
   ): Promise<Result<V>> {
-    const params = admit(verb, given, asked.principal)
-    const head = placed(verb, asked)
-    const { server, relay, own } = this.#world
-    if (origin === 'process') return await own.call(verb, params, head)
-    const here = server()
-    if (here === undefined) return await relay.call(verb, params, head)
-    return await (origin === 'forwarded' ? here.carryOut(verb, params, head) : here.call(verb, params, head))
+    try {
+      const params = admit(verb, given, asked.principal)
+      const head = placed(verb, asked)
+      const { server, relay, own } = this.#world
+      if (origin === 'process') return await own.call(verb, params, head)
+      const here = server()
+      if (here === undefined) return await relay.call(verb, params, head)
+      return await (origin === 'forwarded' ? here.carryOut(verb, params, head) : here.call(verb, params, head))
+    } catch (error) {
+      await this.#auditorOf(origin)?.failed(verb, given, asked, error)
+      throw error
+    }
   }
 
   /** Throws as `call` does, when the stream is first read. */
@@ -60,12 +65,22 @@ export class Gate {
     signal: AbortSignal | undefined,
     head: StreamHead & { readonly principal: Principal },
   ): AsyncGenerator<Result<V>> {
-    const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
-    const { server, relay, own } = this.#world
-    if (origin === 'process') return yield* own.stream(...request)
-    const here = server()
-    if (here === undefined) return yield* relay.stream(...request)
-    yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
+    try {
+      const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
+      const { server, relay, own } = this.#world
+      if (origin === 'process') return yield* own.stream(...request)
+      const here = server()
+      if (here === undefined) return yield* relay.stream(...request)
+      yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
+    } catch (error) {
+      await this.#auditorOf(origin)?.failed(verb, given, head, error)
+      throw error
+    }
+  }
+
+  /** The first manager that a call reaches records its refusal, also one that comes from the leader. */
+  #auditorOf(origin: Origin): ControlServer['audit'] | undefined {
+    return origin === 'forwarded' ? undefined : this.#world.server()?.audit
   }
 
   /** The caller for this process. A manager has an operator's rights, unless a call asks to count as its node's. */

@@ -1,5 +1,6 @@
 /** The handler of every control verb, collected from one file per noun. */
 
+import { auditHandlers } from './audit.js'
 import type { AnyVerb } from '../../contract/control.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
@@ -57,6 +58,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...ensureHandler(world, submit, servicesOver),
     ...topicHandlers(world),
     ...routeHandlers(world),
+    ...auditHandlers(view, { submit, once }),
     ...eventHandlers(view),
     ...leaseHandlers(world, { submit }),
     ...rolloutHandlers(world, { submit, once }),

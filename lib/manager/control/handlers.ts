@@ -1,5 +1,6 @@
 /** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
 
+import type { AuditFacts } from '../../model/audit.js'
 import type { AnyVerb, Params, Result, StreamVerb } from '../../contract/control.js'
 import type { Principal } from '../../contract/principal.js'
 import type { Sight } from '../../model/namespace.js'
@@ -7,6 +8,10 @@ import type { Sight } from '../../model/namespace.js'
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
 export interface CallContext extends Sight {
   readonly principal: Principal
+  /** False if the call left the choice of its namespace to the cluster. */
+  readonly isNamespaceNamed?: boolean
+  /** Goes into each command of the call. */
+  readonly audit?: AuditFacts | undefined
   /** Makes a retried write apply exactly once. */
   readonly requestId: string
   readonly deadlineMs: number

@@ -25,7 +25,7 @@ import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
-import type { Writer } from './writer.js'
+import { submissionOf, type Writer } from './writer.js'
 
 export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
@@ -151,7 +151,7 @@ async function changeSpec(
   store: Store,
   id: string,
   change: (spec: ServiceSpec) => ServiceSpec,
-  { requestId, deadlineMs, signal, principal }: CallContext,
+  context: CallContext,
 ): Promise<void> {
   await transact(
     store,
@@ -160,7 +160,7 @@ async function changeSpec(
       add({ op: 'service.update', id, spec: newServiceSpec(change(spec), spec), ifVersion: version })
       for (const op of newTry(view, id)) add(op)
     },
-    { requestId, deadlineMs, ...(signal && { signal }), by: 'client', who: principal.name, retriesMax: 10 },
+    { ...submissionOf(context), retriesMax: 10 },
   )
 }
 

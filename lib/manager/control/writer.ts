@@ -24,6 +24,6 @@ export function writerOf(store: Store): Writer {
 }
 
 /** The log records the node that a caller acts as, and the caller's name for events. */
-export function submissionOf({ principal, requestId, deadlineMs, signal }: CallContext) {
-  return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal }
+export function submissionOf({ principal, requestId, deadlineMs, signal, audit }: CallContext) {
+  return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
 }

@@ -1,5 +1,5 @@
 /** Brings the verbs that arrive on links to the gate. */
-import { methodOf } from '../../contract/authorize.js'
+import { authorize, isControl, methodOf } from '../../contract/authorize.js'
 import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
 import type { Gate } from '../../manager/control/gate.js'
@@ -18,6 +18,10 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, world:
   for (const verb of verbNames)
     handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, world) : callHandler(verb, world))
 }
+
+/** Leaves the verbs of workers and apps to the gate, which refuses the same calls, and records that in the audit trail. */
+export const authorizeOnLink: typeof authorize = (role, method) =>
+  isControl(method) && (role === 'worker' || role === 'app') ? 'any' : authorize(role, method)
 
 function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHandler {
   const traits = traitsOf(verb)

@@ -15,6 +15,7 @@ import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
+import { authorizeOnLink } from '../rpc/control-handlers.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
@@ -53,6 +54,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     credentials: peer.ownKeys().credentials,
     admit: (identity: Identity, _process: string, version: number) => admit(peer, identity, version),
     handlers: peer.handlers,
+    authorize: authorizeOnLink,
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
   }
   const options = { clock: peer.chores, random: systemRandom, ...(transport && { transport }) }

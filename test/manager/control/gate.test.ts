@@ -37,6 +37,7 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
     call: call('server'),
     streamWhileLed: stream('server'),
     carryOut: call('leader'),
+    audit: { failed: async () => undefined },
     carryOutStream: stream('leader'),
   }
   return new Gate({
