@@ -7,6 +7,7 @@
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export { connect, writeBackup } from './client/index.js'
+export type { AuditEntry } from './contract/audit.js'
 export type { Authority, CertificateAuthority, Tokens } from './contract/authority.js'
 export type { BackupOptions } from './contract/backup.js'
 export type { Call, WaitingCall } from './contract/call.js'
@@ -42,7 +43,6 @@ export type {
   Replication,
   StateMachine,
 } from './contract/machines.js'
-export type { AuditEntry } from './contract/audit.js'
 export type { Namespace, NamespaceChange, NamespaceDetail, NamespaceSpec, Namespaces } from './contract/namespaces.js'
 export type { Endpoint, EndpointChange, EndpointFilter, Endpoints, Network, NetworkSpec, Networks } from './contract/networks.js'
 export type { DrainCall, HostReport, Node, NodeLoad, Nodes } from './contract/nodes.js'

@@ -1,12 +1,13 @@
 /** The public `events` and `audit`, which both read a numbered history and can follow it. */
-import type { CallHead } from '../contract/call.js'
-import type { Cluster } from '../contract/cluster.js'
+
 import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
+import type { CallHead } from '../contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller, Params } from '../contract/control.js'
 import type { EventOptions } from '../contract/events.js'
 

@@ -38,7 +38,12 @@ export const auditVerbs = {
   /** A page of the entries with ids above `after`. The next page begins after `newest`. */
   'audit.list': verb({
     params: v.strictObject({ after: count, sinceMs: v.number() }),
-    result: returns<{ readonly items: readonly AuditEntry[]; readonly newest: number; readonly more: boolean; readonly stale?: boolean }>(),
+    result: returns<{
+      readonly items: readonly AuditEntry[]
+      readonly newest: number
+      readonly more: boolean
+      readonly stale?: boolean
+    }>(),
     effect: 'read',
     stale: 'marked',
     access: 'operators',

@@ -4,8 +4,8 @@
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
-import type { AuditEntry } from './audit.js'
 import type { NodeRole } from '../model/node.js'
+import type { AuditEntry } from './audit.js'
 import type { Authority, Tokens } from './authority.js'
 import type { BackupOptions } from './backup.js'
 import type { Call } from './call.js'

@@ -277,8 +277,8 @@ class RunningPeer implements Peer {
     return this.#api.subscribe
   }
   get audit() {
- return this.#api.audit
-}
+    return this.#api.audit
+  }
   get events() {
     return this.#api.events
   }

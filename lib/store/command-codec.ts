@@ -1,10 +1,10 @@
 /** Encodes and decodes log entries. Decoding is strict, because all replicas must refuse the same entries. */
 
-import { auditFacts } from './nouns/audit/ops.js'
 import { SkeinError } from '../base/errors.js'
 import { decode, encode } from '../wire/codec.js'
 import { array, number, object, optional, read, refine, string } from '../wire/decode.js'
 import { opReader, type StoreCommand } from './command.js'
+import { auditFacts } from './nouns/audit/ops.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024

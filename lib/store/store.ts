@@ -1,12 +1,12 @@
 /** The replicated store. Raft drives it as a state machine; other modules read, submit and watch. */
 
-import { type AuditFacts, auditLevel } from '../model/audit.js'
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { deferred } from '../base/deferred.js'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
+import { type AuditFacts, auditLevel } from '../model/audit.js'
 import type { Outcome } from '../model/command.js'
 import { levelOf } from '../model/level.js'
 import type { Storage } from '../storage/index.js'

@@ -1,9 +1,10 @@
 /** Says what the audit trail holds of a call. It copies only the parameters that are named here, so no secret gets in. Pure. */
-import type { Auditing } from '../../contract/define.js'
+
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { StreamHead } from '../../contract/call.js'
 import { type AnyVerb, traitsOf } from '../../contract/control.js'
+import type { Auditing } from '../../contract/define.js'
 import { homeOf, type Principal } from '../../contract/principal.js'
 import type { AuditFacts } from '../../model/audit.js'
 import { allNamespaces, defaultNamespace, inNamespace } from '../../model/namespace.js'
@@ -52,7 +53,10 @@ export function describeCall(view: View, verb: AnyVerb, params: unknown, princip
     from: principal.from ?? '',
     action: verb,
     name: seen.service(given)?.spec.name ?? named?.name ?? given,
-    detail: facts.join(', ').slice(0, 2 * charsMax).toWellFormed(),
+    detail: facts
+      .join(', ')
+      .slice(0, 2 * charsMax)
+      .toWellFormed(),
     ...inNamespace(namespace),
   }
 }
@@ -78,7 +82,8 @@ export function describeRefusal(
     if (isOpen || !isWatched || !isAudited(verb)) return undefined
   }
   const facts = describeCall(view, verb, params, principal, namespace)
-  const cause = named !== undefined && named !== namespace ? `namespace ${named}` : (textAt(detail, 'path') ?? textAt(detail, 'what'))
+  const cause =
+    named !== undefined && named !== namespace ? `namespace ${named}` : (textAt(detail, 'path') ?? textAt(detail, 'what'))
   return { ...facts, detail: [facts.detail, cause].filter(Boolean).join(', '), error: code }
 }
 
@@ -96,7 +101,8 @@ const notRefusals = new Set<string>([
 /** The first word of a plain value. A user and password before an `@`, as in a mistyped registry, are left out. */
 function textAt(root: unknown, path: string): string | undefined {
   let value = root
-  for (const key of path.split('.')) value = typeof value === 'object' && value !== null ? (value as Record<string, unknown>)[key] : undefined
+  for (const key of path.split('.'))
+    value = typeof value === 'object' && value !== null ? (value as Record<string, unknown>)[key] : undefined
   if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean') return undefined
   const text = String(value).slice(0, 1024)
   const word = path === details.program ? (text.trim().split(/[\s=]/)[0] as string) : text

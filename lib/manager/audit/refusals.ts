@@ -61,9 +61,12 @@ export class Refusals {
     for (let round = this.#next; round !== undefined; round = this.#next) {
       this.#next = undefined
       const entries = [...round.callers.values()].flatMap((own) => [...own.values()])
-      await control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs: reportWithinMs, signal }).catch((error: unknown) => {
-        if (!signal.aborted) logger.warn({ entries, error: messageOf(error) }, 'refused calls could not be added to the audit trail')
-      })
+      await control
+        .call('audit.report', { entries }, { requestId: nanoid(), deadlineMs: reportWithinMs, signal })
+        .catch((error: unknown) => {
+          if (!signal.aborted)
+            logger.warn({ entries, error: messageOf(error) }, 'refused calls could not be added to the audit trail')
+        })
       round.recorded.resolve()
       await pause(clock, roundMs, signal)
     }

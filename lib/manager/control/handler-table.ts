@@ -1,9 +1,9 @@
 /** The handler of every control verb, collected from one file per noun. */
 
-import { auditHandlers } from './audit.js'
 import type { AnyVerb } from '../../contract/control.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import { auditHandlers } from './audit.js'
 import { backup } from './backup.js'
 import { clusterHandlers } from './cluster.js'
 import { ensureHandler } from './ensure.js'

@@ -1,8 +1,8 @@
 /** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
 
-import type { AuditFacts } from '../../model/audit.js'
 import type { AnyVerb, Params, Result, StreamVerb } from '../../contract/control.js'
 import type { Principal } from '../../contract/principal.js'
+import type { AuditFacts } from '../../model/audit.js'
 import type { Sight } from '../../model/namespace.js'
 
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */

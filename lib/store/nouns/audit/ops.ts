@@ -19,9 +19,12 @@ export const auditFacts: Reader<AuditFacts> = object({
 
 export const auditOps = {
   /** For calls that change no table. A change carries its entry in `CommandHead.audit`. */
-  'audit.add': operation({ level: auditLevel, isAnonymous: true, fields: { entries: array(auditFacts) } }, (draft, { entries }) => {
-    for (const facts of entries) addToAudit(draft, facts)
-  }),
+  'audit.add': operation(
+    { level: auditLevel, isAnonymous: true, fields: { entries: array(auditFacts) } },
+    (draft, { entries }) => {
+      for (const facts of entries) addToAudit(draft, facts)
+    },
+  ),
 }
 
 /** Writes past the draft, so the command must not be refused afterwards. */
