@@ -29,8 +29,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   store: ['base', 'model', 'wire', 'storage', 'raft/runner'],
   backup: ['base', 'model', 'wire', 'security', 'store'],
   contract: ['base', 'model', 'wire', 'security', 'drivers', 'compose'],
+  blobs: ['base', 'model', 'security', 'drivers', 'contract'],
   client: [
     'base',
+    'blobs',
     'model',
     'wire',
     'security',
@@ -53,6 +55,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ingress: ['base', 'model', 'wire', 'discovery', 'contract', 'drivers', 'agent', 'overlay/transport'],
   manager: [
     'base',
+    'blobs',
     'drivers',
     'images',
     'model',

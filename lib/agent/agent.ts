@@ -8,6 +8,7 @@ import type { Random } from '../base/random.js'
 import { helloReportsMax, type ManagerAddress, type SessionApi, type TaskReport } from '../contract/peers/session.js'
 import type { LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
+import type { TaskBlobs } from '../drivers/task-blobs.js'
 import type { NodeDescription } from '../model/node.js'
 import { stoppedMessage } from '../model/task.js'
 import type { Storage } from '../storage/storage.js'
@@ -39,6 +40,7 @@ export interface AgentOptions {
   readonly drivers: readonly RuntimeDriver[]
   /** See `DriverHost.dir`. */
   readonly driverDir?: (driver: string) => string | undefined
+  readonly blobs?: TaskBlobs
   /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. */
   readonly storage: Storage
   readonly clock: Clock
@@ -161,6 +163,7 @@ export class Agent implements AsyncDisposable {
         logger: this.#logger,
         statusChanged,
         names: this.#options.traffic?.names,
+        blobs: this.#options.blobs,
       })
     await this.#worker.open()
     if (this.#stopped !== undefined) return

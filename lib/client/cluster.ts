@@ -9,6 +9,7 @@ import type { WatchOptions } from '../contract/watch.js'
 import { OptionWarnings } from '../model/option-warnings.js'
 import { targetOf } from '../model/url-target.js'
 import { backup } from './backup.js'
+import { blobsOver } from './blobs.js'
 import { callsOver, followOptions } from './calls.js'
 import { historiesOver } from './events.js'
 import { follow } from './follow/follow.js'
@@ -46,6 +47,7 @@ export function clusterOver(
     networks: networksOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),
+    blobs: blobsOver(calls),
     kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
     ...historiesOver(caller, clock),

@@ -8,6 +8,7 @@ import type { NodeRole } from '../model/node.js'
 import type { AuditEntry } from './audit.js'
 import type { Authority, Tokens } from './authority.js'
 import type { BackupOptions } from './backup.js'
+import type { Blobs } from './blobs.js'
 import type { Call } from './call.js'
 import type { Diagnosis, DoctorOptions } from './doctor.js'
 import type { ClusterEvent, EventOptions } from './events.js'
@@ -53,6 +54,8 @@ export interface Cluster extends Topics, Coordination {
   readonly networks: Networks
   /** Builds images, and resolves their tags. */
   readonly images: Images
+  /** Bytes that travel to the nodes, such as the files of a service. */
+  readonly blobs: Blobs
   /** The cluster's logins to image registries. */
   readonly registries: Registries
   /** The data of containers, and the nodes that hold it. */

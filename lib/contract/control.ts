@@ -1,8 +1,10 @@
 /** All verbs of the control API, collected from one file for each noun, and the interface that delivers them to a manager. */
+
 import { SkeinError } from '../base/errors.js'
 import { auditVerbs } from './audit.js'
 import { authorityVerbs } from './authority.js'
 import { backupVerbs } from './backup.js'
+import { blobVerbs } from './blobs.js'
 import type { CallHead, StreamHead } from './call.js'
 import type { Traits } from './define.js'
 import { eventVerbs } from './events.js'
@@ -28,6 +30,7 @@ export const verbs = {
   ...auditVerbs,
   ...authorityVerbs,
   ...backupVerbs,
+  ...blobVerbs,
   ...eventVerbs,
   ...imageVerbs,
   ...kvVerbs,

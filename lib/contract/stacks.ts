@@ -217,6 +217,14 @@ export type StackEvent =
   | WaitEvent
   /** A line of a build's output. */
   | { readonly type: 'build'; readonly service: string; readonly line: string }
+  /** Files or an image are on their way into the cluster. The sizes leave out what the cluster has already. */
+  | {
+      readonly type: 'transfer'
+      readonly service: string
+      readonly what: string
+      readonly doneBytes: number
+      readonly sizeBytes: number
+    }
   /** The cluster has recorded a change. */
   | ({ readonly type: 'change' } & StackChange)
   /** A write has failed. `result` has the writes that were confirmed. */

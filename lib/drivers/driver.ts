@@ -5,6 +5,7 @@ import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import type { ContainerNames } from './container-names.js'
 import type { EngineStore } from './engine-store.js'
+import type { TaskBlobs } from './task-blobs.js'
 
 /** Runs tasks, for example as functions, child processes or containers. The agent makes all decisions. */
 export interface RuntimeDriver {
@@ -46,6 +47,8 @@ export interface DriverHost {
   readonly logger: Logger
   /** Serves the names of services on the bridges of containers. */
   readonly names?: ContainerNames | undefined
+  /** The files and layers that the specs of this node's tasks name. */
+  readonly blobs?: TaskBlobs | undefined
   /** Reports that `status` now returns something else. */
   statusChanged(): void
 }

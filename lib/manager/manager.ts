@@ -15,6 +15,7 @@ import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
 import { type Identity, openSecret, sealSecret } from '../security/index.js'
 import type { Store } from '../store/index.js'
+import { BlobKeeper } from './blobs/blob-keeper.js'
 import { ControlServer } from './control/control-server.js'
 import type { ControlWorld } from './control/world.js'
 import { Engines } from './engines/engines.js'
@@ -78,6 +79,7 @@ export class Manager {
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
   #reconciler: Reconciler | undefined
+  #blobKeeper: BlobKeeper | undefined
   #leaseKeeper: LeaseKeeper | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
@@ -468,6 +470,7 @@ export class Manager {
     this.#dispatcher = dispatcher
     this.#reconciler = reconciler
     this.#leaseKeeper = new LeaseKeeper({ store: this.store, clock, dial: this.#o.dial, confirm: () => this.#confirm(term) })
+    this.#blobKeeper = new BlobKeeper({ ...this.#controlWorld(), confirm: () => this.#confirm(term) })
     const roles = new RoleKeeper({
       clock,
       store: this.store,
@@ -491,6 +494,7 @@ export class Manager {
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
       new ImageKeeper(this.store, clock, this.#engines),
+      this.#blobKeeper,
       ...this.#newCertificateKeepers(),
       new VolumeKeeper(this.store, clock, this.#engines),
       new RootKeeper(this.store, this.#join, logger),
@@ -597,6 +601,12 @@ export class Manager {
       machineRouter: this.machines.router,
       engines: this.#engines,
       proxies: this.#proxies,
+      bulk: o.bulk,
+      askShelf: o.askShelf,
+      blobKeeper: () => {
+        if (this.leading && this.#blobKeeper !== undefined) return this.#blobKeeper
+        throw this.#notLeader()
+      },
       acmeFailure: (host) => this.#acme?.failureOf(host),
       routeCertificates: () => this.routeCertificates(),
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,

@@ -38,7 +38,7 @@ export interface FoundingMember {
   readonly isEphemeral?: boolean
 }
 
-export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
+export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' | 'endpoints' | 'forward' | 'forwardStream'> {
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   readonly node: string
   readonly cluster: string

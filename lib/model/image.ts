@@ -20,6 +20,8 @@ export interface LocalImage {
   readonly name: string
   /** The image's id by node name. An empty id means that the node lacked the image. */
   readonly ids: Readonly<Record<string, string>>
+  /** The digest under which the cluster itself stores the image. Every node can then get it, and `ids` is empty. */
+  readonly stored?: string
 }
 
 export interface Credentials {

@@ -28,6 +28,12 @@ export interface Quota {
   readonly configs?: number
   /** The data and the labels of all configs. */
   readonly configBytes?: number
+  /** The number of stored files, layers and image configurations. */
+  readonly blobs?: number
+  /** The size of those, each counted once. */
+  readonly blobBytes?: number
+  /** Names in the built-in registry. */
+  readonly images?: number
 }
 
 export type QuotaName = keyof Quota

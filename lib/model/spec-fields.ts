@@ -5,6 +5,7 @@
  * Rules that relate several fields are in `resolve-service`.
  */
 
+import { blobDigestForm, blobDigestWords } from './blob.js'
 import type { ContainerSettings } from './container.js'
 import { defaultTimezone } from './cron.js'
 import { defaultRetries, type HealthCheck } from './health.js'
@@ -229,6 +230,7 @@ const task = {
     fields: {
       name: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: text(/^.{1,512}$/, 'an image') },
       ids: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: imageIds },
+      stored: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, blobDigestWords) },
     },
   },
   mounts: {

@@ -4,7 +4,9 @@ import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import type { LogLine, LogRequest } from '../contract/logs.js'
+import type { Bulk } from '../contract/peers/bulk.js'
 import type { TrustUpdate } from '../contract/peers/join.js'
+import type { AskShelf } from '../contract/peers/shelf.js'
 import type { AskTask } from '../contract/peers/task-access.js'
 import type { Ingress } from '../ingress/index.js'
 import type { OwnMachines } from '../machines/index.js'
@@ -45,6 +47,8 @@ export interface ManagerPartWorld {
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
   readonly askTask: AskTask
+  readonly bulk: Bulk
+  readonly askShelf: AskShelf
   ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
@@ -105,6 +109,8 @@ export class ManagerPart {
       watchEndpoints: (filter) => gossip.endpoints.watch(filter),
       localLogs,
       askTask: world.askTask,
+      bulk: world.bulk,
+      askShelf: world.askShelf,
       machines: world.machines,
       ...managerCalls(pool),
       askProxy: proxyAsker(pool, clock, node, world.ingress),

@@ -43,6 +43,7 @@ import { WebServers } from './web-servers.js'
 import { enterCluster, loadIdentity, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
 import {
   chooseAddress,
+  startBlobs,
   startDatagrams,
   startGossip,
   startIngress,
@@ -164,6 +165,7 @@ class RunningPeer implements Peer {
       this.#web.monitoringPart,
       this.#web.dashboardPart,
       { name: 'identity', start: () => loadIdentity(state), stop: () => state.identity.settled() },
+      { name: 'blobs', start: () => startBlobs(state), stop: () => state.shelf?.close() },
       { name: 'links', start: () => startLinks(state, this.#gate), stop: () => state.pool?.stop() },
       { name: 'failure watch', start: () => this.#watchFailures() },
       { name: 'cluster check', start: () => verifyCluster(state) },
@@ -236,6 +238,9 @@ class RunningPeer implements Peer {
   }
   get images() {
     return this.#api.images
+  }
+  get blobs() {
+    return this.#api.blobs
   }
   get registries() {
     return this.#api.registries

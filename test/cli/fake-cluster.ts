@@ -193,6 +193,7 @@ function plainCalls(state: FakeState): PlainCalls {
     yield* state.logLines?.() ?? state.logs
   }
   return {
+    blobs: { put: needsPeers, missing: needsPeers },
     why: needsPeers,
     audit: needsPeers,
     namespaces: { create: needsPeers, get: needsPeers, list: needsPeers, update: needsPeers, remove: needsPeers },

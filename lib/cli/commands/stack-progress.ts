@@ -1,8 +1,10 @@
 /** Shows the events of `cluster.stacks`. */
+
 import type { DeployResult, StackEvent } from '../../contract/stacks.js'
 import type { LongCall } from '../../contract/waiting.js'
 import { shownCall } from '../progress.js'
 import type { Session } from '../session.js'
+import { transferView } from '../transfer-view.js'
 
 /** The lists of a deploy's result, each with the line that is printed for a name in it. */
 const steps = {
@@ -29,6 +31,7 @@ export function doneLines(result: DeployResult): readonly string[] {
 export function shownStackCall(session: Session, onFailed?: (result: DeployResult) => void): LongCall<StackEvent> {
   const { output } = session
   const call = shownCall(session)
+  const showTransfer = transferView(session)
   let endRepair: (() => void) | undefined
   const onProgress = (event: StackEvent): void => {
     switch (event.type) {
@@ -36,6 +39,9 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
         break // the result lists them
       case 'build':
         if (!output.options.quiet) output.quote(`${event.service} | ${event.line}`)
+        break
+      case 'transfer':
+        showTransfer(`${event.service}: ${event.what}`, event.doneBytes, event.sizeBytes)
         break
       case 'halted': {
         const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'

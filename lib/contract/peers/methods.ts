@@ -8,12 +8,15 @@ export interface Method {
   readonly lane?: CallLane | undefined
   /** The peers that may receive the method, apart from managers. Calls to managers carry secrets, roots and assignments. */
   readonly alsoAsks?: 'workers' | 'anybody'
+  /** Its streams get a larger window. */
+  readonly isBulk?: true
 }
 
 const peers = { manager: 'any', worker: 'any' } as const
 const managers = { manager: 'any' } as const
 const session = { scopes: peers, lane: 'upkeep' } as const
 const relay = { scopes: managers, lane: 'upkeep' } as const
+const bulk = { scopes: peers, alsoAsks: 'workers', isBulk: true } as const
 const agent = { scopes: managers, alsoAsks: 'anybody' } as const
 
 export const peerMethods: Readonly<Record<string, Method>> = {
@@ -41,10 +44,15 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   // The key of a tunnel, through which one node passes connections to the tasks of another.
   'ingress.ticket': { scopes: peers, alsoAsks: 'workers' },
 
+  // Bulk bytes between any two nodes. The ticket of an offer authorizes them.
+  'bulk.read': bulk,
+  'bulk.write': bulk,
+
   // From managers to any node, and between managers.
   'agent.engine': agent,
   'agent.logs': agent,
   'agent.proxy': agent,
+  'agent.shelf': agent,
   'agent.task': agent,
   'machine.call': { scopes: managers },
   'raft.snapshot': { scopes: managers },

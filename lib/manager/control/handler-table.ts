@@ -5,6 +5,7 @@ import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import { auditHandlers } from './audit.js'
 import { backup } from './backup.js'
+import { blobHandlers } from './blobs.js'
 import { clusterHandlers } from './cluster.js'
 import { ensureHandler } from './ensure.js'
 import { eventHandlers } from './events.js'
@@ -70,6 +71,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
       once,
       seal: (id, data) => world.sealSecret(id, data),
     }),
+    ...blobHandlers(world, { submit, once }),
     ...imageHandlers(world, { submit, once }),
     ...volumeHandlers(world, { submit, once }),
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),

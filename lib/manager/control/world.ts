@@ -7,6 +7,8 @@ import type { CallHead, StreamHead } from '../../contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Endpoint } from '../../contract/networks.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
+import type { AskShelf } from '../../contract/peers/shelf.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
@@ -15,6 +17,7 @@ import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Task as TaskRecord } from '../../model/task.js'
 import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
+import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
@@ -28,6 +31,10 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly machineRouter: Pick<Router, 'propose' | 'query' | 'faults'>
   readonly engines: Engines
   readonly proxies: Proxies
+  readonly bulk: Bulk
+  readonly askShelf: AskShelf
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  blobKeeper(): BlobKeeper
   /** Why the last ACME order for the host failed. Only the leader knows. */
   acmeFailure(host: string): string | undefined
   routeCertificates(): readonly RouteCertificate[]

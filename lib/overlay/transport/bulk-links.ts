@@ -4,7 +4,7 @@ import type { Link } from './link.js'
 export interface BulkWorld {
   readonly clock: Clock
   /** A new link to this peer, for bulk only. */
-  dial(node: string): Promise<Link>
+  dial(node: string, address: string | undefined): Promise<Link>
 }
 
 interface Held {
@@ -28,16 +28,22 @@ export class BulkLinks {
 
   /** Runs `use` with the bulk link to this peer. Rejects if the dial or `use` fails. */
   async with<T>(node: string, use: (link: Link) => Promise<T>): Promise<T> {
-    const held = this.#held.get(node) ?? this.#begin(node)
+    const { link, release } = await this.borrow(node)
+    return await use(link).finally(release)
+  }
+
+  /** The link stays until `release`. @param address Default: where the peer is kept. */
+  async borrow(node: string, address?: string): Promise<{ readonly link: Link; release(): void }> {
+    const held = this.#held.get(node) ?? this.#begin(node, address)
     held.users++
     held.cancelIdle()
-    try {
-      return await use(await held.link)
-    } finally {
+    const release = (): void => {
       held.users--
       const isIdle = held.users === 0 && this.#held.get(node) === held
       if (isIdle) held.cancelIdle = this.#world.clock.after(idleMs, () => this.close(node, 'not in use'))
     }
+    // A failed dial is forgotten with its users.
+    return { link: await held.link, release }
   }
 
   close(node: string, reason: string): void {
@@ -48,12 +54,17 @@ export class BulkLinks {
     held.link.then((link) => link.close(reason), ignore)
   }
 
+  /** A link in use stays until it is idle. */
+  closeIdle(node: string, reason: string): void {
+    if (this.#held.get(node)?.users === 0) this.close(node, reason)
+  }
+
   closeAll(reason: string): void {
     for (const node of [...this.#held.keys()]) this.close(node, reason)
   }
 
-  #begin(node: string): Held {
-    const held: Held = { link: this.#world.dial(node), users: 0, cancelIdle: () => undefined }
+  #begin(node: string, address: string | undefined): Held {
+    const held: Held = { link: this.#world.dial(node, address), users: 0, cancelIdle: () => undefined }
     this.#held.set(node, held)
     const gone = (): void => {
       held.cancelIdle()

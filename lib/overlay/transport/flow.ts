@@ -6,12 +6,16 @@ import { type Deferred, deferred } from '../../base/deferred.js'
  */
 export const windowBytes = 256 * 1024
 
+/** The window of a bulk stream. It fills a line of 300 Mbit/s at a round trip of 50 ms; each stream may hold this much memory. */
+const bulkWindowBytes = 2 * 1024 * 1024
+
 type Taken = { readonly done: false; readonly value: unknown } | { readonly done: true }
 
 /** The reading end of a stream. Buffers items and grants credit as they are consumed. */
 export class Inlet {
   readonly #grant: (bytes: number) => void
   readonly #items: { readonly value: unknown; readonly sizeBytes: number }[] = []
+  #windowBytes = windowBytes
   #ungrantedBytes = 0
   #takenBytes = 0
   /** Set once no more will come; with an error when it broke off. */
@@ -22,9 +26,15 @@ export class Inlet {
     this.#grant = grant
   }
 
+  /** Grants the rest of a bulk stream's window. Every sender begins with the usual window. */
+  widen(): void {
+    this.#windowBytes = bulkWindowBytes
+    this.#grant(bulkWindowBytes - windowBytes)
+  }
+
   /** Returns false if the sender had no credit left, which is a protocol violation. */
   push(value: unknown, sizeBytes: number): boolean {
-    if (this.#ungrantedBytes >= windowBytes) return false
+    if (this.#ungrantedBytes >= this.#windowBytes) return false
     if (this.#end !== undefined) return true // the item was in flight when we cancelled
     this.#ungrantedBytes += sizeBytes
     if (this.#waiting === undefined) this.#items.push({ value, sizeBytes })

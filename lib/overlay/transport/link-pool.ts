@@ -63,6 +63,8 @@ export interface DialOptions {
 /** The default deadline of a call, including the wait for a link. */
 const callDefaultMs = 30_000
 const dialDefaultMs = 10_000
+/** A borrower has another way to the peer, so it does not wait long for a firewall that drops its packets. */
+const borrowWithinMs = 3_000
 /** Calls that may wait for one link to come up. */
 const waitersMax = 1024
 
@@ -110,7 +112,7 @@ export class LinkPool implements AsyncDisposable {
     })
     this.#clients = new ClientJudge(this.#options.clock)
     this.#rounds = new Rounds(this.#options.clock, this.#options.keepAliveMs)
-    this.#bulk = new BulkLinks({ clock: this.#options.clock, dial: (node) => this.#dialBulk(node) })
+    this.#bulk = new BulkLinks({ clock: this.#options.clock, dial: (node, address) => this.#dialBulk(node, address) })
     this.#stuck = new StuckLinks({
       clock: this.#options.clock,
       link: (node) => this.#links.get(node),
@@ -242,6 +244,7 @@ export class LinkPool implements AsyncDisposable {
   /** Stops keeping this peer for all users, and closes its link. */
   forget(node: string): void {
     this.#unkeep(node)
+    this.#bulk.close(node, 'forgotten')
     this.#links.get(node)?.close('forgotten')
   }
 
@@ -250,7 +253,7 @@ export class LinkPool implements AsyncDisposable {
     this.#keepers.get(node)?.stop()
     this.#keepers.delete(node)
     this.#stuck.forget(node)
-    this.#bulk.close(node, 'forgotten')
+    this.#bulk.closeIdle(node, 'forgotten')
     if (this.#waiting.has(node)) this.#failWaiters(node, unreachable(node))
   }
 
@@ -362,6 +365,11 @@ export class LinkPool implements AsyncDisposable {
   async callBulk(node: string, method: string, params: unknown, options: CallOptions = {}): Promise<unknown> {
     if (!this.#keepers.has(node)) return await this.call(node, method, params, options)
     return await this.#bulk.with(node, (link) => link.call(method, params, options))
+  }
+
+  /** The second link to any peer, for streams. @throws as `dial` */
+  borrowBulk(node: string, address: string): Promise<{ readonly link: Link; release(): void }> {
+    return this.#bulk.borrow(node, address)
   }
 
   /** Calls the observer synchronously for every event. Returns a function that unsubscribes. */
@@ -531,8 +539,9 @@ export class LinkPool implements AsyncDisposable {
     signal.removeEventListener('abort', end)
   }
 
-  async #dialBulk(node: string): Promise<Link> {
-    return await this.#dial(this.#addressOf(node), { purpose: 'bulk' }, node)
+  async #dialBulk(node: string, address: string | undefined): Promise<Link> {
+    const deadlineMs = address === undefined ? dialDefaultMs : borrowWithinMs
+    return await this.#dial(address ?? this.#addressOf(node), { purpose: 'bulk', deadlineMs }, node)
   }
 
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: the peer is not kept */

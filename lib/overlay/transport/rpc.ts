@@ -2,7 +2,7 @@ import { SkeinBug, unreachable } from '../../base/assert.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { isControl, laneOf } from '../../contract/authorize.js'
+import { isControl, laneOf, methods } from '../../contract/authorize.js'
 import type { CallLane } from '../../contract/call.js'
 import type { Identity, LinkRole, LinkSide } from '../../security/index.js'
 import { badMessage, countValues } from '../../wire/index.js'
@@ -344,6 +344,7 @@ export class Rpc {
     if (mode !== 'call') outgoing.result.promise.catch(() => undefined)
     this.#outgoing.set(id, outgoing)
     this.#asked.take(lane)
+    if (mode === 'stream' && methods.get(method)?.isBulk) outgoing.inlet?.widen()
     return outgoing
   }
 
@@ -405,6 +406,7 @@ export class Rpc {
     }
     this.#incoming.set(id, call)
     this.#served.take(lane)
+    if (mode === 'up' && methods.get(method)?.isBulk) call.inlet?.widen()
     this.#incomingBytes += sizeBytes
     const context = new CallContext(link, call, deadlineMs === 0 ? undefined : deadlineMs)
     void this.#run(id, call, method, () => handler(params, context))

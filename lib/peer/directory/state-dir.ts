@@ -14,6 +14,7 @@ import { diskFull, writeWhole } from '../../storage/index.js'
  * - `raft/`: a manager's log and snapshots
  * - `members`: the last known member list
  * - `tasks/`: task logs
+ * - `blobs/`: encrypted files and layers
  * - `.gitignore`: keeps all this out of a repository
  * - `control.json`: how the CLI reaches the running peer (0600)
  */
@@ -23,6 +24,7 @@ export interface StateDir {
   readonly raft: string
   readonly tasks: string
   readonly members: string
+  readonly blobs: string
 }
 
 const manager = v.object({ node: v.string(), address: v.string() })
@@ -84,7 +86,14 @@ export async function openStateDir(path: string): Promise<StateDir> {
 
 /** Computes the paths without touching the disk. */
 export function stateDirAt(path: string): StateDir {
-  return { path, db: join(path, 'db'), raft: join(path, 'raft'), tasks: join(path, 'tasks'), members: join(path, 'members') }
+  return {
+    path,
+    db: join(path, 'db'),
+    raft: join(path, 'raft'),
+    tasks: join(path, 'tasks'),
+    members: join(path, 'members'),
+    blobs: join(path, 'blobs'),
+  }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, and ERR_SKEIN_CORRUPT when the file is there but not readable as an identity */

@@ -2,6 +2,7 @@
 
 import type { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
+import { Shelf } from '../../blobs/index.js'
 import { Ingress } from '../../ingress/index.js'
 import type { Gate } from '../../manager/control/gate.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
@@ -19,8 +20,15 @@ import { authorizeOnLink } from '../rpc/control-handlers.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
+import { serveShelf } from '../rpc/shelf-calls.js'
 import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
+
+export function startBlobs(peer: PeerState): void {
+  peer.shelf = new Shelf(peer.dir?.blobs, peer.bulk)
+  peer.bulk.install(peer.handlers)
+  serveShelf(peer.handlers, peer.bulk, peer.shelf)
+}
 
 export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   installHandlers(peer.handlers, {

@@ -2,7 +2,9 @@ import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
+import type { Shelf } from '../../blobs/index.js'
 import type { Seeds } from '../../client/connection/seeds.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { Ingress } from '../../ingress/index.js'
 import { OwnMachines } from '../../machines/index.js'
@@ -24,6 +26,7 @@ import type { PeerGossip } from '../membership/peer-gossip.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
 import type { ResolvedPeerOptions } from '../options.js'
 import type { RoleChange } from '../role-change.js'
+import { PeerBulk } from '../rpc/bulk.js'
 import type { SessionFinder } from '../session/session-finder.js'
 import type { PeerNetwork } from '../types.js'
 
@@ -40,6 +43,7 @@ export class PeerState {
   readonly identity: OwnIdentity
   readonly machines: OwnMachines
   readonly handlers = new Map<string, RpcHandler>()
+  readonly bulk: PeerBulk
   readonly comingIn = new ComingIn()
   startupWatch: StartupWatch | undefined
   /** The identity found in the directory; undefined at the first start. */
@@ -48,6 +52,7 @@ export class PeerState {
   seeds: Seeds | undefined
   seedKeeper: SeedKeeper | undefined
   directory: OwnDirectory | undefined
+  shelf: Shelf | undefined
   keys: OwnKeys | undefined
   keyWork: KeyWork | undefined
   pool: LinkPool | undefined
@@ -71,6 +76,13 @@ export class PeerState {
     )
     this.clock = network.clock ?? systemClock
     this.chores = choreClock(this.clock)
+    this.bulk = new PeerBulk({
+      clock: this.clock,
+      self: () => ({ node: this.id, address: this.known().address }),
+      pool: () => this.thePool(),
+      managers: () => this.managerAddresses(),
+      manager: () => this.usableManager,
+    })
     this.machines = new OwnMachines({
       clock: this.clock,
       logger: options.logger,
@@ -108,6 +120,14 @@ export class PeerState {
 
   thePool(): LinkPool {
     return started(this.pool, 'links')
+  }
+
+  theBulk(): Bulk {
+    return this.bulk
+  }
+
+  theShelf(): Shelf {
+    return started(this.shelf, 'blobs')
   }
 
   theGossip(): PeerGossip {

@@ -3,6 +3,7 @@
 import { Agent } from '../../agent/index.js'
 import { deferred } from '../../base/deferred.js'
 import { systemRandom } from '../../base/system.js'
+import { taskBlobs } from '../../blobs/index.js'
 import type { ControlCaller } from '../../contract/control.js'
 import type { Coordinator } from '../../coordination/index.js'
 import { driverDirOf } from '../../drivers/driver-dir.js'
@@ -17,6 +18,7 @@ import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
 import { engineStoreHost } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
+import { shelfAsker } from '../rpc/shelf-calls.js'
 import { taskAsker } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
@@ -56,6 +58,8 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         },
         unheard: () => peer.keyWork?.renew(),
         ingress: () => started(peer.ingress, 'ingress'),
+        bulk: peer.bulk,
+        askShelf: shelfAsker(peer.id, peer.theShelf(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
       })
@@ -107,6 +111,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     address: () => peer.known().address,
     drivers: peer.options.drivers,
     driverDir: (name) => peer.dir && driverDirOf(peer.dir.path, name),
+    blobs: taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theShelf()),
     storage: shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,

@@ -1,5 +1,6 @@
 /** Every file of operations, one a line. `store/command` derives the type `Op` and the codec of the log from this list. */
 export { auditOps } from './audit/ops.js'
+export { blobOps } from './blob/ops.js'
 export { clusterOps } from './cluster/ops.js'
 export { eventOps } from './event/ops.js'
 export { kvOps } from './kv/ops.js'

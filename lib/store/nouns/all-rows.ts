@@ -1,5 +1,6 @@
 /** Every noun, one a line. The types `Row` and `View`, the tables, snapshots and backups are derived from this list. */
 export { auditTrail } from './audit/rows.js'
+export { blobs } from './blob/rows.js'
 export { cluster } from './cluster/rows.js'
 export { counters } from './counters/rows.js'
 export { events } from './event/rows.js'

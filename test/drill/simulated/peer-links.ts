@@ -70,7 +70,9 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
-      // Gossip, logs, proxies and state machines take no part.
+      // Gossip, logs, proxies, blobs and state machines take no part.
+      askShelf: () => Promise.reject(unreachable('shelf')),
+      bulk: undefined as never,
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
       load: nothing,
       endpoints: () => [],

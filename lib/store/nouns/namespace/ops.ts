@@ -8,6 +8,7 @@ import { anything, natural, optional, type Reader, record, string } from '../../
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { forgetBlobsIn } from '../blob/ops.js'
 import { changeSettings } from './change.js'
 import { contentsOf, findNamespace } from './queries.js'
 
@@ -55,6 +56,7 @@ export const namespaceOps = {
   'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
     const { id } = findNamespace(draft.tables, name)
     refuseContents(draft.tables, name)
+    forgetBlobsIn(draft, name)
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),

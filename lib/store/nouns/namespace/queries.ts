@@ -43,6 +43,7 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     'removed services whose tasks still stop': [...view.servicesOfTasksIn(namespace)].filter((id) => !view.service(id)),
     secrets: names(view.secretsIn(namespace)),
     configs: names(view.configsIn(namespace)),
+    images: names([...view.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)),
     volumes: names(view.volumes())
       .filter((name) => namespaceOfData(view, name) === namespace)
       .map(unscopedData),

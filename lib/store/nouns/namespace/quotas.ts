@@ -42,6 +42,13 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
     default: 32 * mebibyte,
     used: (view, name) => sum(view.configsIn(name), ({ data, labels }) => data.length + labelBytes(labels)),
   },
+  blobs: { unit: 'count', default: 2_000, used: (view, name) => sum(view.blobsIn(name), () => 1) },
+  blobBytes: {
+    unit: 'bytes',
+    default: 10_240 * mebibyte,
+    used: (view, name) => sum(view.blobsIn(name), ({ sizeBytes }) => sizeBytes),
+  },
+  images: { unit: 'count', default: 200, used: (view, name) => sum(view.imageTagsIn(name), () => 1) },
 }
 
 export const quotaNames = Object.keys(quotas) as readonly QuotaName[]

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
+import { blobsOfTask } from '../../../model/blob.js'
 import { remembered } from '../../../model/ensure.js'
 import { secretsOfRoutes } from '../../../model/http-route.js'
 import { inNamespace } from '../../../model/namespace.js'
@@ -16,6 +17,7 @@ import { anything, array, boolean, natural, object, oneOf, optional, type Reader
 import type { Draft } from '../../draft.js'
 import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { useBlobs } from '../blob/ops.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
@@ -105,6 +107,7 @@ export const serviceOps = {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
       const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
       refuseMissing(draft, resolved)
+      useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
       if (version === undefined) {
         addService(draft, id, spec, resolved)
         return

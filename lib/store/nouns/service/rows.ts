@@ -42,6 +42,7 @@ export const services = noun({
         servicesIn: (namespace: string) => service.valuesIn(namespace),
         /** The spec a task was made from, defaults filled in; kept while a task refers to it. */
         spec: (id: string, specVersion: number) => spec.get(specKey(id, specVersion)),
+        specs: (): Iterable<ResolvedServiceSpec> => spec.values(),
       },
     }
   },

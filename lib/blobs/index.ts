@@ -1,0 +1,11 @@
+/**
+ * blobs: encrypts, stores, sends and fetches bytes that are addressed by their digest.
+ *
+ * May import: base, model, security, drivers, contract. Must never know: the tables, links, what the bytes mean.
+ * @module
+ */
+export { fetchBlob, taskBlobs } from './fetch.js'
+export { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealedSizeOf, sealPiece } from './pieces.js'
+export { type BlobPort, type BlobSource, sendBlobs } from './send.js'
+export { Shelf } from './shelf.js'
+export { sourceOfBytes, sourceOfFile } from './sources.js'

@@ -1,0 +1,99 @@
+/** The sender's side of an upload. A client runs it over its link, and the leader runs it for an image that a node has built. */
+import type { Clock } from '../base/clock.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
+import { pause } from '../base/pause.js'
+import { type TransferOptions, writeBytesMax } from '../contract/blobs.js'
+import type { Params, Result } from '../contract/control.js'
+import { pieceBytes } from './pieces.js'
+
+export interface BlobSource {
+  readonly digest: string
+  readonly sizeBytes: number
+  /** Returns `length` bytes, or fewer at the end. */
+  read(offset: number, length: number): Promise<Uint8Array>
+}
+
+type UploadVerb = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
+
+export type BlobPort = <V extends UploadVerb>(verb: V, params: Params<V>) => Promise<Result<V>>
+
+/** An upload is given up after this long without progress. A node that has died is found to be down well before. */
+const stalledMs = 60_000
+const retryMs = 1_000
+/** A reservation lasts an hour. */
+const renewAfterMs = 600_000
+/** A write grows while it takes less than this, so that progress is seen on a slow line too. */
+const writeMs = 500
+
+/**
+ * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
+ * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
+ */
+export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly BlobSource[], o: TransferOptions): Promise<number> {
+  const sources = new Map(given.map((source) => [source.digest, source]))
+  const blobs = [...sources.values()].map(({ digest, sizeBytes }) => ({ digest, sizeBytes }))
+  /** The offsets of the blobs that were missing. */
+  const offsets = new Map<BlobSource, number>()
+  let [sentBytes, lengthBytes, advancedAtMs, reservedAtMs] = [0, pieceBytes, clock.now(), 0]
+
+  const reserve = async (): Promise<readonly BlobSource[]> => {
+    reservedAtMs = clock.now()
+    return (await port('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
+  }
+  const renew = async (): Promise<unknown> => clock.now() - reservedAtMs > renewAfterMs && (await reserve())
+
+  async function send(source: BlobSource): Promise<void> {
+    const { digest, sizeBytes } = source
+    // Most small blobs are new. For a large one, a write without data asks where to go on.
+    let data = sizeBytes <= pieceBytes ? await source.read(0, pieceBytes) : new Uint8Array()
+    for (let offset = 0; ; ) {
+      const beganMs = clock.now()
+      const next = await port('blobs.write', { digest, offset, data })
+      const isQuick = clock.now() - beganMs < writeMs
+      lengthBytes = Math.min(writeBytesMax, Math.max(pieceBytes, isQuick ? lengthBytes * 2 : lengthBytes / 2))
+      sentBytes += data.length
+      offset = next ?? sizeBytes
+      if (offset > (offsets.get(source) ?? 0)) advancedAtMs = clock.now()
+      offsets.set(source, offset)
+      o.onProgress?.(sum(offsets.values()), sum([...offsets.keys()].map((each) => each.sizeBytes)))
+      if (next === null) return
+      await renew()
+      data = await source.read(offset, lengthBytes)
+      if (data.length !== Math.min(lengthBytes, sizeBytes - offset))
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest' })
+    }
+  }
+
+  async function attempt(): Promise<void> {
+    const missing = await reserve()
+    for (const source of missing) offsets.set(source, offsets.get(source) ?? 0)
+    for (const source of missing) await send(source)
+    for (;;) {
+      const answer = await port('blobs.await', { digests: [...sources.keys()] })
+      if (answer.state === 'safe') return
+      if (answer.state === 'waiting') throw interrupted(`no second node takes a copy (${answer.why})`)
+      if (answer.state === 'lost') throw interrupted('the node that received it was lost')
+      advancedAtMs = clock.now()
+      await renew()
+    }
+  }
+
+  for (;;) {
+    try {
+      await attempt()
+      return sentBytes
+    } catch (error) {
+      const isPassing = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'transfer'
+      if (!isPassing || clock.now() - advancedAtMs >= stalledMs) throw error
+      await pause(clock, retryMs, o.signal)
+    }
+  }
+}
+
+function interrupted(words: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+}
+
+function sum(numbers: Iterable<number>): number {
+  return [...numbers].reduce((a, b) => a + b, 0)
+}

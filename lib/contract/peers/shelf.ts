@@ -1,0 +1,41 @@
+/** What the leader asks of a node's shelf, the directory in which the node holds encrypted blobs. */
+import * as v from 'valibot'
+import type { Checked } from '../define.js'
+import { bytes, count } from '../schemas.js'
+import { type Offer, offerSchema } from './bulk.js'
+
+/** A whole copy is named by the SHA-256 of its bytes. */
+const file = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
+/** An unfinished upload or copy. */
+const part = v.pipe(v.string(), v.regex(/^[0-9a-z]{1,64}\.part$/))
+const name = v.union([file, part])
+
+export const shelfRequestSchema = v.variant('type', [
+  v.object({ type: v.literal('list') }),
+  /** Refuses unless the disk has room for this much more. */
+  v.object({ type: v.literal('room'), sizeBytes: count, part: v.exactOptional(part) }),
+  /** Drops whatever the part holds from `offset` on. */
+  v.object({ type: v.literal('append'), part, offset: count, data: bytes }),
+  v.object({ type: v.literal('finish'), part, file }),
+  v.object({ type: v.literal('copy'), file, sizeBytes: count, from: v.array(offerSchema) }),
+  /** Removes the copy if it is damaged. */
+  v.object({ type: v.literal('verify'), file }),
+  v.object({ type: v.literal('remove'), names: v.array(name) }),
+])
+
+export type ShelfRequest = Checked<v.InferOutput<typeof shelfRequestSchema>>
+
+/** The names for `list`, and none for the other requests. */
+export const shelfAnswerSchema = v.array(name)
+
+export type AskShelf = (node: string, request: ShelfRequest, signal: AbortSignal) => Promise<readonly string[]>
+
+/** The parameters for reading from a shelf. */
+export const shelfReadSchema = v.object({ name, offset: count })
+
+/** Every member may read from every shelf. The bytes are encrypted, and their names cannot be guessed. */
+export const shelfTicket = 'shelf'
+
+export function shelfOf({ id, address }: { readonly id: string; readonly address: string }): Offer {
+  return { node: id, address, ticket: shelfTicket }
+}

@@ -1,0 +1,141 @@
+/** Implements `Bulk` on the links: over a second link to the offering node, or through the leader if that node cannot be dialled. */
+import { randomBytes } from 'node:crypto'
+import * as v from 'valibot'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { retryClassOf } from '../../base/retry.js'
+import { type Bulk, type Offer, offerSchema, type Served } from '../../contract/peers/bulk.js'
+import type { ManagerAddress } from '../../contract/peers/session.js'
+import type { Link, LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { linked } from './manager-calls.js'
+import { read } from './read-parameters.js'
+
+export interface BulkWorld {
+  readonly clock: Clock
+  self(): ManagerAddress
+  pool(): LinkPool
+  managers(): readonly ManagerAddress[]
+  /** Undefined on a worker. The leader has a link to every node. */
+  manager(): { leaderNode(): string | undefined } | undefined
+}
+
+interface Way {
+  readonly link: Link
+  release(): void
+}
+
+/** From a worker to its manager, on to the leader, and on to the node. */
+const hopsMax = 3
+const requestSchema = v.object({ offer: offerSchema, params: v.unknown(), hops: v.picklist([1, 2, 3]) })
+/** An address that did not answer is left alone for this long. Each try may cost the whole deadline of a dial. */
+const undialledMs = 60_000
+const itemBytesMax = 512 * 1024
+
+export class PeerBulk implements Bulk {
+  readonly #world: BulkWorld
+  readonly #offers = new Map<string, Served>()
+  readonly #failedAtMs = new Map<string, number>()
+
+  constructor(world: BulkWorld) {
+    this.#world = world
+  }
+
+  install(handlers: Map<string, RpcHandler>): void {
+    handlers.set('bulk.read', (value, { signal }) => {
+      const { offer, params, hops } = read(requestSchema, value)
+      return this.read(offer, params, signal, hops)
+    })
+    handlers.set('bulk.write', async (value, { signal, chunks }) => {
+      const { offer, params, hops } = read(requestSchema, value)
+      return (await this.write(offer, params, chunks, signal, hops)) ?? null
+    })
+  }
+
+  offer(served: Served, ticket = randomBytes(16).toString('hex')): Offer & Disposable {
+    this.#offers.set(ticket, served)
+    return { ...this.#world.self(), ticket, [Symbol.dispose]: () => void this.#offers.delete(ticket) }
+  }
+
+  async *read(offer: Offer, params: unknown, signal: AbortSignal, hops = 0): AsyncGenerator<Uint8Array> {
+    if (offer.node === this.#world.self().node) {
+      for await (const chunk of this.#served(offer, 'read')(params, signal))
+        for (let at = 0; at < chunk.length; at += itemBytesMax) yield chunk.subarray(at, at + itemBytesMax)
+      return
+    }
+    const { link, release } = await this.#wayTo(offer, hops, signal)
+    try {
+      for await (const item of link.stream('bulk.read', requestOf(offer, params, hops), { signal, itemValuesMax: 8 })) {
+        if (!(item instanceof Uint8Array)) throw broken('the node sent something else than bytes')
+        yield item
+      }
+    } catch (error) {
+      throw asBroken(error)
+    } finally {
+      release()
+    }
+  }
+
+  async write(offer: Offer, params: unknown, given: Parameters<Bulk['write']>[2], signal: AbortSignal, hops = 0) {
+    const chunks = (async function* () {
+      yield* given
+    })()
+    if (offer.node === this.#world.self().node) return await this.#served(offer, 'write')(params, chunks, signal)
+    const { link, release } = await this.#wayTo(offer, hops, signal)
+    try {
+      return await link.streamUp('bulk.write', requestOf(offer, params, hops), chunks, { signal })
+    } catch (error) {
+      throw asBroken(error)
+    } finally {
+      release()
+    }
+  }
+
+  #served<Kind extends keyof Served>({ ticket }: Offer, kind: Kind): NonNullable<Served[Kind]> {
+    const served = this.#offers.get(ticket)
+    const serve = served?.[kind]
+    if (serve === undefined) throw broken('the node has restarted, or has ended the transfer')
+    return serve.bind(served) as NonNullable<Served[Kind]>
+  }
+
+  async #wayTo(offer: Offer, hops: number, signal: AbortSignal): Promise<Way> {
+    const { clock, pool, manager, managers, self } = this.#world
+    if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw broken('no link leads to the node')
+    const leader = manager()?.leaderNode()
+    if (leader === self().node && offer.address === '') await linked(pool(), clock, offer.node, signal)
+    const direct = await this.#linkTo(offer)
+    if (direct !== undefined) return direct
+    const relays = managers().filter(({ node }) => (manager() === undefined ? pool().link(node) !== undefined : node === leader))
+    const relay = relays.find(({ node }) => node !== self().node && node !== offer.node)
+    const way = relay && (await this.#linkTo(relay))
+    if (way === undefined) throw broken('no link leads to the node')
+    return way
+  }
+
+  /** Falls back on the main link, which paces its calls so that heartbeats overtake them. */
+  async #linkTo({ node, address }: ManagerAddress): Promise<Way | undefined> {
+    const { clock, pool } = this.#world
+    for (const [each, atMs] of this.#failedAtMs) if (clock.now() - atMs > undialledMs) this.#failedAtMs.delete(each)
+    if (address !== '' && !this.#failedAtMs.has(address)) {
+      const way = await pool()
+        .borrowBulk(node, address)
+        .catch(() => void this.#failedAtMs.set(address, clock.now()))
+      if (way !== undefined) return way
+    }
+    const link = pool().link(node)
+    return link && { link, release: () => undefined }
+  }
+}
+
+function requestOf({ node, address, ticket }: Offer, params: unknown, hops: number): object {
+  return { offer: { node, address, ticket }, params: params ?? null, hops: hops + 1 }
+}
+
+/** A handler that passed a link's error on would make its caller look for another leader. */
+export function asBroken(error: unknown): unknown {
+  const isOfLink = retryClassOf(error) !== undefined || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')
+  return isOfLink ? broken(messageOf(error), error) : error
+}
+
+function broken(words: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' }, { cause })
+}

@@ -1,0 +1,34 @@
+/** Both ends of `agent.shelf`, by which the leader reaches the blobs of any node. */
+import { type Clock, timerMaxMs } from '../../base/clock.js'
+import type { Shelf } from '../../blobs/index.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
+import { type AskShelf, shelfAnswerSchema, shelfReadSchema, shelfRequestSchema, shelfTicket } from '../../contract/peers/shelf.js'
+import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
+import { asBroken } from './bulk.js'
+import { linked } from './manager-calls.js'
+import { read } from './read-parameters.js'
+
+/** For what does not read a whole blob. A sync on a busy disk can take long. */
+const briefMs = 120_000
+
+export function serveShelf(handlers: Map<string, RpcHandler>, bulk: Bulk, shelf: Shelf): void {
+  handlers.set('agent.shelf', (value, { signal }) => shelf.answer(read(shelfRequestSchema, value), signal))
+  const readCopy = (params: unknown): AsyncIterable<Uint8Array> => {
+    const { name, offset } = read(shelfReadSchema, params)
+    return shelf.read(name, offset)
+  }
+  bulk.offer({ read: readCopy }, shelfTicket)
+}
+
+export function shelfAsker(self: string, shelf: Shelf, pool: LinkPool, clock: Clock): AskShelf {
+  return async (node, request, signal) => {
+    if (node === self) return await shelf.answer(request, signal)
+    await linked(pool, clock, node, signal)
+    const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
+    try {
+      return read(shelfAnswerSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
+    } catch (error) {
+      throw asBroken(error)
+    }
+  }
+}
