@@ -8,8 +8,11 @@ import type { Worker } from './worker.js'
 
 /** Each command holds a process and a few pieces of input and output. Further commands are refused. */
 const commandsMax = 64
+/** The share of one namespace other than `default`. */
+const commandsOfTenantMax = 16
 
 interface Running {
+  readonly namespace: string | undefined
   readonly input: PassThrough
   readonly over: AbortSignal
 }
@@ -26,7 +29,7 @@ export class TaskAccess {
   async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskAnswer, void> {
     try {
       if (request.type === 'exec') yield* this.#exec(task, request, signal)
-      else if (request.type === 'input') await this.#feed(request)
+      else if (request.type === 'input') await this.#feed(task, request)
       else yield { type: 'stats', stats: await this.#unitWith('stats', task).stats(signal) }
     } catch (cause) {
       // An engine that is unreachable must not look like an unreachable node.
@@ -40,8 +43,14 @@ export class TaskAccess {
     request: Extract<TaskRequest, { type: 'exec' }>,
     caller: AbortSignal,
   ): AsyncGenerator<TaskAnswer, void> {
-    const { id, command, terminal, hasInput } = request
+    const { command, terminal, hasInput } = request
     const unit = this.#unitWith('exec', task)
+    const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, request.id)]
+    const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
+    if (namespace !== undefined && own >= commandsOfTenantMax) {
+      const words = `namespace ${namespace} already runs ${own} commands on this node, as many as it may; end one first`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'exec' })
+    }
     if (this.#commands.size >= commandsMax || this.#commands.has(id))
       throw new SkeinError(
         'ERR_SKEIN_BUSY',
@@ -52,7 +61,7 @@ export class TaskAccess {
     const over = AbortSignal.any([caller, done.signal])
     const [input, output] = [new PassThrough({ objectMode: true }), new PassThrough({ objectMode: true })]
     input.on('error', () => {}) // input that arrives after its end is dropped
-    this.#commands.set(id, { input, over })
+    this.#commands.set(id, { namespace, input, over })
     const onOutput = async (stream: 'stdout' | 'stderr', whole: Uint8Array): Promise<void> => {
       for (const data of piecesOf(whole)) await write(output, { type: 'output', stream, data }, over)
     }
@@ -71,10 +80,19 @@ export class TaskAccess {
   }
 
   /** Input for a command that has ended is dropped, as a pipe would drop it. */
-  async #feed({ id, item }: Extract<TaskRequest, { type: 'input' }>): Promise<void> {
-    const running = this.#commands.get(id)
+  async #feed(task: string, { id, item }: Extract<TaskRequest, { type: 'input' }>): Promise<void> {
+    const running = this.#commands.get(this.#keyOf(task, id))
     if (item === null) running?.input.end()
     else if (running !== undefined) await write(running.input, item, running.over)
+  }
+
+  #namespaceOf(task: string): string | undefined {
+    return this.#worker.runner(task)?.task.spec.namespace
+  }
+
+  /** Callers choose the ids, and must not feed the command of another namespace. */
+  #keyOf(task: string, id: string): string {
+    return `${this.#namespaceOf(task) ?? ''} ${id}`
   }
 
   #unitWith<Part extends 'exec' | 'stats'>(part: Part, task: string): Required<Pick<Unit, Part>> {

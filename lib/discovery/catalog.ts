@@ -1,4 +1,5 @@
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
+import { defaultNamespace, namespaceOf } from '../model/namespace.js'
 import { preferHealthy } from './prefer-healthy.js'
 import { fullNamesOf } from './service-names.js'
 
@@ -13,7 +14,8 @@ export class Catalog {
   /** Caches `named`. */
   #byName: Map<string, CatalogService> | undefined
 
-  apply(update: CatalogUpdate): void {
+  apply(given: CatalogUpdate): void {
+    const update = { ...given, services: given.services.map((each) => (each.tenant ? { ...each, ...each.tenant } : each)) }
     const removed = update.isComplete ? this.#missingFrom(update) : update.removed
     if (update.services.length > 0 || removed.some((id) => this.#services.has(id))) this.#byName = undefined
     for (const id of removed) this.#remove(id)
@@ -47,9 +49,11 @@ export class Catalog {
   }
 
   /** By `shop_web` or `web.shop`, in any case. */
-  named(name: string): CatalogService | undefined {
-    this.#byName ??= new Map(this.services().flatMap((service) => fullNamesOf(service).map((each) => [each, service])))
-    return this.#byName.get(name.toLowerCase())
+  named(name: string, namespace = defaultNamespace): CatalogService | undefined {
+    this.#byName ??= new Map(
+      this.services().flatMap((service) => fullNamesOf(service).map((each) => [`${namespaceOf(service)} ${each}`, service])),
+    )
+    return this.#byName.get(`${namespace} ${name.toLowerCase()}`)
   }
 
   task(id: string): CatalogTask | undefined {

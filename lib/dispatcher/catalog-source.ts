@@ -108,13 +108,15 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
   if (spec === undefined || (spec.ports === undefined && !isContainer(spec.task))) return undefined
-  const { name, task, ports = [], drainMs } = spec
-  return { id, name, ...otherNamesOf(spec), networks: task.networks, ports, ...(drainMs !== undefined && { drainMs }) }
+  const { task, ports = [], drainMs } = spec
+  const { namespace, networks, container: { aliases } = {} } = task
+  const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
+  return { id, ...names, ...(aliases && { aliases }), networks, ports, ...(drainMs !== undefined && { drainMs }) }
 }
 
-function otherNamesOf({ name, labels, task }: ResolvedServiceSpec): Pick<CatalogService, 'stack' | 'aliases'> {
-  const [stack, aliases] = [labels[stackLabel], task.container?.aliases]
-  return { ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }), ...(aliases && { aliases }) }
+function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'name' | 'stack'> {
+  const stack = labels[stackLabel]
+  return { name, ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }) }
 }
 
 function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates'> {

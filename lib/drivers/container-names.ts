@@ -10,6 +10,8 @@ export interface NetworkBridge {
   readonly subnet: Subnet
   /** The engine's default bridge. It has no resolver, and its foreign containers must not reach services. */
   readonly isShared?: boolean
+  /** The network belongs to a namespace. Its containers reach other bridges and the nodes only on public ports. */
+  readonly isWalled?: boolean
 }
 
 export interface NamedContainer {

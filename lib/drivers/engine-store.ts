@@ -158,9 +158,10 @@ export interface EngineStoreHost {
   /** The node's present name. */
   nodeName?(): string
   readonly node: string
-  credentials(image: string, signal: AbortSignal): Promise<Credentials | undefined>
+  /** The login of the task's namespace, which is absent in `default`. */
+  credentials(image: string, signal: AbortSignal, namespace?: string): Promise<Credentials | undefined>
   /** Asks whether the task's data is what the cluster expects. @param imagePaths The image's VOLUME paths that no mount covers. */
   admit(task: string, imagePaths: readonly string[], signal: AbortSignal): Promise<Admission>
   /** Reports that a pull has advanced. Never throws. */
-  progress(image: string, words: string): void
+  progress(image: string, words: string, namespace?: string): void
 }

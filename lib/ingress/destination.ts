@@ -20,7 +20,7 @@ export interface Destination extends Choice {
 }
 
 /** A port of 127.0.0.1 that leads to a service. The peer chooses it, and the proxy listens on it. */
-export interface LocalAddress extends Pick<ServiceVariable, 'service' | 'localPort'> {
+export interface LocalAddress extends Pick<ServiceVariable, 'namespace' | 'service' | 'localPort'> {
   /** An app may also give the port's number. */
   readonly portName?: string | number | undefined
 }

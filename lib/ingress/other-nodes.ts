@@ -1,5 +1,5 @@
 /** What a proxy needs to know about the other nodes. Pure. */
-import { parseHostPort } from '../base/host-port.js'
+import { type HostPort, parseHostPort } from '../base/host-port.js'
 
 export interface Member {
   readonly id: string
@@ -14,6 +14,8 @@ export interface OtherNodes {
   readonly silentNodes: ReadonlySet<string>
   /** The addresses of the nodes that cannot dial this node. */
   readonly mustDial: ReadonlyMap<string, string>
+  /** The addresses of all peers that have one, this peer's too. */
+  readonly peers: readonly HostPort[]
 }
 
 export function otherNodesOf(
@@ -27,6 +29,7 @@ export function otherNodesOf(
     publishAddress: publishAddress ?? ownLoopback(self.address, others),
     silentNodes: new Set(others.filter(({ state }) => state !== 'alive').map(({ id }) => id)),
     mustDial: new Map(dialled.map(({ id, address }) => [id, address])),
+    peers: [self, ...others].flatMap(({ address }) => parseHostPort(address) ?? []),
   }
 }
 

@@ -1,16 +1,22 @@
 /** What every node knows about the services that can be reached. The leader derives it from the committed tables. */
 
 import type { ResolvedRoute } from './http-route.js'
+import type { InNamespace } from './namespace.js'
 import type { NetworkRef } from './network.js'
 import type { ResolvedPort } from './port.js'
 
-export interface CatalogService {
+export interface CatalogService extends InNamespace {
   readonly id: string
   readonly name: string
   /** The stack that deployed the service. `name` then begins with `STACK_`. */
   readonly stack?: string
   /** Further host names, by the name of the network. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /**
+   * How a namespace's service travels; `name` is then its id. Releases without namespaces would take the real name for a service
+   * of `default`. A `Catalog` spreads these fields over the entry.
+   */
+  readonly tenant?: Pick<CatalogService, 'namespace' | 'name' | 'stack'>
   readonly networks: readonly NetworkRef[]
   readonly ports: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
@@ -47,7 +53,7 @@ export interface CatalogUpdate {
 export const emptyCatalog: CatalogUpdate = { isComplete: true, services: [], tasks: [], removed: [] }
 
 /** A variable such as SKEIN_SVC_WEB, and the port of 127.0.0.1 at which the task's node passes connections to that service. */
-export interface ServiceVariable {
+export interface ServiceVariable extends InNamespace {
   readonly variable: string
   /** The service's name. */
   readonly service: string

@@ -28,12 +28,16 @@ interface Stage {
   readonly needs: Stage[]
 }
 
-interface Instruction {
+export interface Instruction {
   readonly line: number
   /** In upper case. For `ONBUILD`, the instruction that follows. */
   readonly name: string
   readonly flags: readonly string[]
   readonly words: readonly string[]
+  /** The text after the flags, as it is written. */
+  readonly rest: string
+  /** The instruction follows `ONBUILD`. */
+  readonly isTrigger: boolean
   readonly hasHeredoc: boolean
 }
 
@@ -42,10 +46,7 @@ const classicFlags: Readonly<Record<string, readonly string[]>> = { RUN: [], COP
 const directiveForm = /^\s*#\s*(syntax|escape|check)\s*=\s*(\S.*)$/i
 
 export function readDockerfile(text: string, args: Readonly<Record<string, string>> = {}, target?: string): DockerfileFacts {
-  const lines = linesOf(text)
-  const directives = directivesOf(lines)
-  const instructions = instructionsOf(lines, directives.get('escape') === '`' ? '`' : '\\')
-  const frontend = directives.get('syntax')?.split(/\s/)[0]
+  const { instructions, frontend } = readInstructions(text)
   const stages = stagesOf(instructions, args)
   const named = [...stages.flatMap(({ images }) => images.map(({ image }) => image)), frontend ?? '']
   const needed = new Set(target ? stages.filter(({ name }) => name === target.toLowerCase()) : stages.slice(-1))
@@ -59,6 +60,23 @@ export function readDockerfile(text: string, args: Readonly<Record<string, strin
     hasHeredoc: instructions.some(({ hasHeredoc }) => hasHeredoc),
     openArgs: instructions.flatMap(({ name, words }) => (name === 'ARG' ? words.filter((word) => !word.includes('=')) : [])),
   }
+}
+
+export function readInstructions(text: string) {
+  const lines = linesOf(text)
+  const directives = directivesOf(lines)
+  const continuation = directives.get('escape') === '`' ? '`' : '\\'
+  return {
+    instructions: instructionsOf(lines, continuation),
+    escape: continuation,
+    frontend: directives.get('syntax')?.split(/\s/)[0],
+  }
+}
+
+export function expandArgs(word: string, values: ReadonlyMap<string, string>): string {
+  return word
+    .replace(/["']/g, '')
+    .replace(/\$\{?(\w+)(?::?-([^}]*))?\}?/g, (_whole, name: string, fallback?: string) => values.get(name) || fallback || '')
 }
 
 /** Removes `# syntax=`. The other directives stay at the top, and the instructions keep their line numbers. */
@@ -96,8 +114,10 @@ function instructionsOf(lines: readonly string[], continuation: string): readonl
       text += part.endsWith(continuation) ? part.slice(0, -1) : part
       if (!part.endsWith(continuation)) break
     }
-    const all = [...(text.match(/(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|\S)+/g) ?? [])]
-    if (all[0]?.toUpperCase() === 'ONBUILD') all.shift()
+    const matches = [...text.matchAll(/(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|\S)+/g)]
+    const all = matches.map(([word]) => word)
+    const isTrigger = all[0]?.toUpperCase() === 'ONBUILD'
+    if (isTrigger) all.shift()
     const name = all.shift()?.toUpperCase()
     if (name === undefined) continue
     const firstWord = all.findIndex((word) => !word.startsWith('--'))
@@ -106,7 +126,8 @@ function instructionsOf(lines: readonly string[], continuation: string): readonl
     // Without its closing line, `<<` is the shell's: a shift, for example.
     for (const end of Object.hasOwn(classicFlags, name) ? heredocEnds(all) : [])
       at = lines.findIndex((each, index) => index >= at && each.replace(/^\t+/, '') === end) + 1 || at
-    instructions.push({ line, name, flags, words: all, hasHeredoc: at > before })
+    const rest = text.slice(matches[matches.length - all.length]?.index ?? text.length)
+    instructions.push({ line, name, flags, words: all, rest, isTrigger, hasHeredoc: at > before })
   }
   return instructions
 }
@@ -127,10 +148,7 @@ function buildKitSyntaxOf({ line, name, flags, hasHeredoc }: Instruction): strin
 
 function stagesOf(instructions: readonly Instruction[], args: Readonly<Record<string, string>>): readonly Stage[] {
   const values = new Map(Object.entries(args))
-  const expand = (word: string): string =>
-    word
-      .replace(/["']/g, '')
-      .replace(/\$\{?(\w+)(?::?-([^}]*))?\}?/g, (_whole, name: string, fallback?: string) => values.get(name) || fallback || '')
+  const expand = (word: string): string => expandArgs(word, values)
   const stages: Stage[] = []
   for (const { name, flags, words } of instructions) {
     for (const word of name === 'ARG' ? words : []) {

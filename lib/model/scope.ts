@@ -21,6 +21,11 @@ export function scopeOf({ namespace, namespaceId }: Scoped): string {
   return namespace === undefined ? '' : `skein-ns.${namespace}.${namespaceId}.`
 }
 
+/** Only the two fields, to spread into a message. */
+export function scopedOf({ namespace, namespaceId }: Scoped): Scoped {
+  return namespace === undefined || namespaceId === undefined ? {} : { namespace, namespaceId }
+}
+
 /** The namespace whose scope begins the name. Empty for any other name. */
 export function ownerOf(name: string): Scoped {
   const [, namespace, namespaceId] = scopeForm.exec(name) ?? []

@@ -2,6 +2,7 @@
 
 import { parseHostPort } from '../../base/host-port.js'
 import { isFailing } from '../../model/health.js'
+import { type InNamespace, inNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import { hasOwnAddress } from '../../model/port.js'
 import { array, badMessage, boolean, natural, object, oneOf, optional, type Reader, refine, string } from '../../wire/decode.js'
@@ -22,7 +23,7 @@ export function networkOf(scope: string): string | undefined {
 }
 
 /** One running task; its key is the task's id, `service.slot.generation`. */
-export interface EndpointRow {
+export interface EndpointRow extends InNamespace {
   readonly serviceName: string
   /** The node's host, as the node advertises itself. */
   readonly host: string
@@ -47,6 +48,7 @@ export const readEndpointRow = object({
   ports: array(port, { lengthMax: portsMax }),
   state: oneOf('ready', 'draining'),
   isFailing: optional(boolean),
+  namespace: optional(string),
 }) as Reader<EndpointRow>
 
 /** The row for a running task. Undefined if the task has no endpoint. */
@@ -60,6 +62,7 @@ export function endpointRowOf(task: AssignedTask, { state, message }: TaskReport
     ports: portsOf(task),
     state: isStopping ? 'draining' : 'ready',
     ...(isFailing({ message }) && { isFailing: true }),
+    ...inNamespace(task.spec.namespace),
   }
 }
 

@@ -2,9 +2,10 @@
 
 import type Dockerode from 'dockerode'
 import type { HealthCheck } from '../../model/health.js'
+import { type Scoped, scopeOf } from '../../model/scope.js'
 import type { NetworkBridge } from '../container-names.js'
 import type { Assigned } from '../driver.js'
-import { label } from './labels.js'
+import { label, namespaceLabels } from './labels.js'
 
 /** A network of the engine that a container joins. */
 export interface Attachment {
@@ -43,13 +44,18 @@ export interface ContainerSetting {
 /** The kernel's smallest quota is 1 ms in each period of 100 ms. */
 const cpuNanosMin = 1e7
 
-/** SERVICE.SLOT.TASK, as in Swarm. */
-export function containerName({ id, service, serviceName = service, slot }: Assigned): string {
-  return `${serviceName}.${slot}.${id}`.replace(/[^-\w.]/g, '_')
+/** What a task, or a build, needs in order to join networks. */
+export interface NetworkUser extends Pick<Assigned, 'id' | 'service' | 'serviceName'> {
+  readonly spec: Scoped & Pick<Assigned['spec'], 'networks' | 'container'>
+}
+
+/** SERVICE.SLOT.TASK, as in Swarm, after the namespace's scope. */
+export function containerName({ id, service, serviceName = service, slot, spec }: Assigned): string {
+  return `${scopeOf(spec)}${serviceName}.${slot}.${id}`.replace(/[^-\w.]/g, '_')
 }
 
 /** The names under which other containers on a network find the task's service. */
-export function aliasesOf({ service, serviceName = service, spec }: Assigned, network: string): readonly string[] {
+export function aliasesOf({ service, serviceName = service, spec }: NetworkUser, network: string): readonly string[] {
   const { aliases = {} } = spec.container ?? {}
   const names = new Set([serviceName, ...((Object.hasOwn(aliases, network) && aliases[network]) || [])])
   return [...names].flatMap((name) => [name, `tasks.${name}`])
@@ -81,6 +87,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
     Healthcheck: { Test: ['NONE'] },
     Labels: {
       ...container.labels,
+      ...namespaceLabels(spec),
       [label.node]: around.node,
       [label.service]: service,
       [label.serviceName]: serviceName,

@@ -7,6 +7,7 @@ import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
 import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
+import { type Scoped, withoutScopes } from '../../model/scope.js'
 import { engineLostMessage } from '../../model/task.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import type { HostProblem } from '../engine-store.js'
@@ -14,7 +15,16 @@ import { LogShelf } from '../log-shelf.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
-import { type ContainerSetting, containerName, createBody, endpointOf, type ImageConfig, imageHealthOf } from './create-body.js'
+import {
+  type Attachment,
+  type ContainerSetting,
+  containerName,
+  createBody,
+  endpointOf,
+  type ImageConfig,
+  imageHealthOf,
+  type NetworkUser,
+} from './create-body.js'
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
@@ -151,6 +161,18 @@ class DockerDriver {
     return this.#hostCheck.check()
   }
 
+  /** The builds of a namespace share a network. No network of a user has a dot in its name. */
+  async withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void> {
+    const networks = [{ id: `${owner.namespaceId}.builds`, name: 'skein.builds' }]
+    const user = { id: build, service: 'build', spec: { ...owner, networks } }
+    try {
+      const joined = await this.#names.join(user, await this.#networks.join(user), await this.#ready())
+      await work((joined.networks[0] as Attachment).name)
+    } finally {
+      await this.#tracked(this.#leave(user))
+    }
+  }
+
   status(): DriverStatus {
     const obstacle = this.#names.obstacle ?? this.#hostCheck.obstacle
     return {
@@ -261,7 +283,12 @@ class DockerDriver {
       if (!signal.aborted) this.#failed()
       const isGone = !signal.aborted && (await this.#engine.isGone(cause))
       const why = isGone ? `${engineLostMessage}: ${messageOf(cause)}` : messageOf(cause)
-      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id }, { cause })
+      throw new SkeinError(
+        'ERR_SKEIN_TASK_REJECTED',
+        task.spec.namespace === undefined ? why : withoutScopes(why),
+        { task: task.id },
+        { cause },
+      )
     } finally {
       for (const data of task.secrets.values()) data.fill(0)
     }
@@ -368,8 +395,12 @@ class DockerDriver {
     if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
     else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
     this.#tasks.delete(task.id)
-    await this.#names.leave(task.id)
-    if (this.#networks.leave(task)) await this.#networks.prune().catch(later)
+    await this.#leave(task)
+  }
+
+  async #leave(user: NetworkUser): Promise<void> {
+    await this.#names.leave(user.id)
+    if (this.#networks.leave(user)) await this.#networks.prune().catch((error: unknown) => this.#sweepLater(error))
   }
 
   async #dispose(container: string, task: string): Promise<void> {

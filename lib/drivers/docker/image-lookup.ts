@@ -3,6 +3,7 @@
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, readImage } from '../../model/image.js'
+import { scopedImage } from '../../model/scope.js'
 import type { EngineCalls, RegistryAnswer } from '../engine-store.js'
 import { type Engine, type EngineSetup, isPodman, statusOf } from './engine.js'
 import { noteOf } from './image-marks.js'
@@ -12,11 +13,11 @@ import type { RegistryAccess } from './registry-client.js'
 export async function findImage(
   engine: Engine,
   cluster: string,
-  image: string,
+  { image, ...owner }: EngineCalls['findImage'][0],
   signal: AbortSignal,
 ): Promise<EngineCalls['findImage'][1]> {
   const { registry, repository } = parseImage(image)
-  const found = await inspectImage(engine, image, signal)
+  const found = await inspectImage(engine, scopedImage(owner, image), signal)
   if (found === undefined) return {}
   const { Id: id, RepoTags, RepoDigests, Created } = found
   const volumes = Object.keys(found.Config?.Volumes ?? {})
@@ -24,7 +25,7 @@ export async function findImage(
   const digest = (RepoDigests ?? [])
     .map(readImage)
     .find((each) => each?.registry === registry && each.repository === repository)?.digest
-  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, image))) return held
+  if (digest === undefined || RepoTags?.includes(noteOf(cluster, 'built', id, scopedImage(owner, image)))) return held
   // An image need not have a date.
   const createdAtMs = Date.parse(Created) || 0
   return { ...held, digest, createdAtMs, ...(isPodman(await engine.version(signal)) && { isUnproven: true }) }

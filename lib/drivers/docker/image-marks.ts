@@ -2,8 +2,10 @@
  * Remembers which images a cluster brought to an engine. Each name that skein pulled or built gets an extra tag, its mark. Marks
  * live in the engine, so they outlast the peer and its directory. Pure.
  */
+
 import { createHash } from 'node:crypto'
 import { canonicalImage, readImage } from '../../model/image.js'
+import { isScopedImage } from '../../model/scope.js'
 
 export interface ListedImage {
   readonly Id: string
@@ -22,9 +24,15 @@ export function markOf(cluster: string, id: string, name: string): string {
  * A mark that records a fact about an image, and makes none of its names the cluster's.
  * - `built`, `pushed`: the result of a build under `name`
  * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
+ * - `lent`: this cluster has given the image the tag `name`, for a namespace
  */
-export function noteOf(cluster: string, fact: 'built' | 'pushed' | 'held', id: string, name = id): string {
+export function noteOf(cluster: string, fact: 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
   return `${markPrefix}${cluster}:${fact}-${hashOf(`${id} ${spellingOf(name)}`)}`
+}
+
+/** On an image that has the public `name` only while a namespace pushes it. */
+export function pushingNote(name: string): string {
+  return `${markPrefix}pushing:name-${hashOf(spellingOf(name))}`
 }
 
 /** The name of an image's variant for another platform. The classic store has room for only one image under a digest. */
@@ -83,11 +91,15 @@ export class KeepList {
  */
 export function namesToDelete(cluster: string, image: ListedImage): readonly string[] {
   const tags = image.RepoTags ?? []
-  const marks = marksOf(cluster, image)
-  if (marks.length === 0) return []
+  const notes = marksOf(cluster, image)
+  if (notes.length === 0) return []
+  const marks = [
+    ...tags.filter((name) => isScopedImage(name) && notes.includes(noteOf(cluster, 'lent', image.Id, name))),
+    ...notes,
+  ]
   const isOurs = (name: string): boolean => marks.includes(name) || marks.includes(markOf(cluster, image.Id, name))
   if (!tags.every(isOurs)) return marks
-  return [...new Set(namesOf(image).filter((name) => !isMark(name) && isOurs(name))), ...marks]
+  return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
 }
 
 export function marksOf(cluster: string, { RepoTags }: ListedImage): readonly string[] {

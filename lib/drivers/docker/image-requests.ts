@@ -6,6 +6,7 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import { type Credentials, dockerHub } from '../../model/image.js'
 import { type Engine, type EngineRequest, type EngineSetup, ignoring } from './engine.js'
+import { pushingNote } from './image-marks.js'
 
 /** One line of the engine's answer to a pull, push or build. */
 export interface EngineEvent {
@@ -44,12 +45,14 @@ export async function* eventsOf(
   }
 }
 
-export function inspectImage(
+/** The name under which a namespace pushes an image counts as absent. */
+export async function inspectImage(
   engine: Engine,
   image: string,
   signal: AbortSignal,
 ): Promise<Dockerode.ImageInspectInfo | undefined> {
-  return engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
+  const found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${image}/json`, { signal }).catch(ignoring(404))
+  return found?.RepoTags?.includes(pushingNote(image)) ? undefined : found
 }
 
 export async function hasContainerdStore(engine: Engine, signal: AbortSignal): Promise<boolean> {

@@ -2,6 +2,7 @@ import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { type LocalImage, parseImage } from '../../model/image.js'
+import { type Scoped, scopedImage, scopedOf } from '../../model/scope.js'
 import type { Assigned } from '../driver.js'
 import type { EngineStore, EngineStoreHost, HostProblem } from '../engine-store.js'
 import { Builds } from './build/builds.js'
@@ -15,6 +16,7 @@ import { pull } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { inspectData } from './inspect-data.js'
 import { listSlotVolumes } from './slot-volumes.js'
+import { lendImage, pinForTenant } from './tenant-images.js'
 import { listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
@@ -28,6 +30,14 @@ export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
   checkHost(): Promise<readonly HostProblem[]>
+  withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
+}
+
+/** How the leader knows the tasks that wait for a pull. */
+interface Asker {
+  /** As the task's spec names it. */
+  readonly image: string
+  readonly namespace: string | undefined
 }
 
 interface SharedPull {
@@ -56,7 +66,7 @@ export class DockerStore implements EngineStore {
   readonly #pulls = new Map<string, SharedPull>()
 
   readonly calls: EngineStore['calls'] = {
-    findImage: async ({ image }, signal) => findImage(this.#engine(), this.#host.cluster, image, signal),
+    findImage: async (question, signal) => findImage(this.#engine(), this.#host.cluster, question, signal),
     checkHost: async () => this.#driver().checkHost(),
     checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
     askRegistry: async (question, signal) => askRegistry(this.#engine(), question, signal),
@@ -64,7 +74,13 @@ export class DockerStore implements EngineStore {
     pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
     startBuild: async (order) =>
       this.#builds.start(
-        { engine: this.#engine(), cluster: this.#host.cluster, ledger: this.#ledger, cache: this.#cache },
+        {
+          engine: this.#engine(),
+          cluster: this.#host.cluster,
+          ledger: this.#ledger,
+          cache: this.#cache,
+          withNetwork: (job, work) => this.#driver().withBuildNetwork(scopedOf(job), job.build, work),
+        },
         order,
       ),
     feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
@@ -102,8 +118,8 @@ export class DockerStore implements EngineStore {
       const wanted = platform ?? `${Os}/${Arch}`
       const ready =
         localImage === undefined
-          ? await this.#fetch(engine, image, platform, `${Os}/${Arch}`, signal)
-          : await forPlatform(engine, await findLocal(engine, localImage, this.#host.nodeName?.(), signal), wanted, signal)
+          ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
+          : await forPlatform(engine, await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal), wanted, signal)
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
       if (fitOf(ready.info, wanted) !== 'none') return ready
       const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
@@ -117,7 +133,29 @@ export class DockerStore implements EngineStore {
     return this.#builds.close()
   }
 
+  /** A namespace that has had the image on this node needs no registry. */
+  async #fetchFor(
+    owner: Scoped,
+    engine: Engine,
+    image: string,
+    platform: string | undefined,
+    own: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
+    const asker = { image, namespace: owner.namespace }
+    if (owner.namespace === undefined) return await this.#fetch(asker, engine, image, platform, own, signal)
+    const lent = await findPulled(engine, scopedImage(owner, image), signal)
+    const present = lent && (await forPlatform(engine, lent, platform ?? own, signal))
+    if (present !== undefined && fitOf(present.info, platform ?? own) !== 'none') return present
+    const pinned = await pinForTenant(engine, image, await this.#host.credentials(image, signal, owner.namespace), signal)
+    const ready = await this.#fetch(asker, engine, pinned, platform, own, signal)
+    this.#ledger.hold(ready.info.Id, untilCreatedMs)
+    await lendImage({ engine, cluster: this.#host.cluster }, owner, { id: ready.info.Id, name: image }, signal)
+    return ready
+  }
+
   async #fetch(
+    asker: Asker,
     engine: Engine,
     name: string,
     platform: string | undefined,
@@ -135,10 +173,10 @@ export class DockerStore implements EngineStore {
     if (present !== undefined && platform === undefined && !name.includes('@')) return present
     // Another platform must not take the digest from the engine's own, and the reverse.
     const isSecond = present !== undefined || wanted !== own
-    const variant = isSecond ? await this.#fetchVariant(engine, name, wanted, signal) : undefined
+    const variant = isSecond ? await this.#fetchVariant(asker, engine, name, wanted, signal) : undefined
     if (variant !== undefined) return variant
     try {
-      await this.#sharePull(engine, name, platform, signal)
+      await this.#sharePull(asker, engine, name, platform, signal)
     } catch (error) {
       if (present === undefined || signal.aborted || (platform !== undefined && fitOf(present.info, wanted) === 'none'))
         throw error
@@ -149,40 +187,48 @@ export class DockerStore implements EngineStore {
   }
 
   /** Pulls one platform of an index by its own digest. Undefined for containerd's store, and if the registry lists no such platform. */
-  async #fetchVariant(engine: Engine, image: string, platform: string, signal: AbortSignal): Promise<ReadyImage | undefined> {
+  async #fetchVariant(
+    asker: Asker,
+    engine: Engine,
+    image: string,
+    platform: string,
+    signal: AbortSignal,
+  ): Promise<ReadyImage | undefined> {
     const reference = parseImage(image)
     if (reference.digest === undefined || (await hasContainerdStore(engine, signal))) return undefined
     const name = variantName(this.#host.cluster, image, platform)
     if ((await inspectImage(engine, name, signal)) === undefined) {
       const { listVariants } = await import('./registry-client.js')
-      const access = await accessOf(engine, reference.registry, await this.#host.credentials(image, signal), signal)
+      const access = await accessOf(
+        engine,
+        reference.registry,
+        await this.#host.credentials(asker.image, signal, asker.namespace),
+        signal,
+      )
       const variant = access && variantFor(await listVariants(reference, access), platform)
       if (variant === undefined) return undefined
       const pinned = image.replace(/@.*/, `@${variant.digest}`)
-      await this.#sharePull(engine, pinned, undefined, signal, image)
+      await this.#sharePull(asker, engine, pinned, undefined, signal)
       await tagImage(engine, pinned, name, signal)
     }
     return { name, info: describedAs(await engine.read(`/images/${name}/json`, { signal }), platform) }
   }
 
-  /**
-   * Tasks that need the same image share one pull. The pull is cancelled when the last of them stops waiting.
-   * @param ofTask The image as the task's spec names it. The leader knows it by that name.
-   */
+  /** The tasks of a namespace that need the same image share one pull. It is cancelled when the last of them stops waiting. */
   async #sharePull(
+    { image: ofTask, namespace }: Asker,
     engine: Engine,
     image: string,
     platform: string | undefined,
     signal: AbortSignal,
-    ofTask = image,
   ): Promise<void> {
-    const key = `${image} ${platform}`
+    const key = `${image} ${platform} ${namespace ?? ''}`
     let shared = this.#pulls.get(key)
     if (shared === undefined) {
       const abandoned = new AbortController()
       const host = {
-        credentials: () => this.#host.credentials(ofTask, abandoned.signal),
-        progress: (_image: string, words: string) => this.#host.progress(ofTask, words),
+        credentials: () => this.#host.credentials(ofTask, abandoned.signal, namespace),
+        progress: (_image: string, words: string) => this.#host.progress(ofTask, words, namespace),
       }
       const work = () => pull(engine, host, image, platform, abandoned.signal)
       shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }
@@ -226,16 +272,18 @@ function describedAs(info: Dockerode.ImageInspectInfo, platform: string): Docker
 /** Prefers the ids that the tag had at deploy. The tag itself serves a node that received the image later. */
 async function findLocal(
   engine: Engine,
-  { name, ids }: LocalImage,
+  owner: Scoped,
+  { name: given, ids }: LocalImage,
   node: string | undefined,
   signal: AbortSignal,
 ): Promise<ReadyImage> {
+  const name = scopedImage(owner, given)
   const pinned = new Set(Object.values(ids).filter((id) => id !== ''))
   const tagged = await inspectImage(engine, name, signal)
   if (tagged !== undefined && pinned.has(tagged.Id)) return { name, info: tagged }
   for (const id of pinned) {
-    const info = await inspectImage(engine, id, signal)
-    if (info !== undefined) return { name: id, info }
+    const info = await inspectImage(engine, scopedImage(owner, id), signal)
+    if (info !== undefined) return { name: scopedImage(owner, id), info }
   }
   if (tagged !== undefined && node !== undefined && Object.hasOwn(ids, node) && ids[node] !== '')
     throw new Error('not found as it was deployed: it was removed, and its tag names another image; deploy again to run that one')

@@ -1,3 +1,5 @@
+import type { InNamespace } from '../../model/namespace.js'
+
 /** The labels by which a peer recognises its containers and networks. It touches nothing that lacks its node's id. */
 export const label = {
   node: 'skein.node.id',
@@ -8,7 +10,13 @@ export const label = {
   /** The container's own name. A container made from a committed image inherits all labels, but has another name. */
   container: 'skein.container.name',
   network: 'skein.network.id',
+  /** On the containers, networks and volumes of a namespace other than `default`. */
+  namespace: 'skein.namespace',
 } as const
+
+export function namespaceLabels({ namespace }: InNamespace): Readonly<Record<string, string>> {
+  return namespace === undefined ? {} : { [label.namespace]: namespace }
+}
 
 /** The `filters` parameter that lists one node's objects. */
 export function ofNode(node: string): string {

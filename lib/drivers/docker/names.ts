@@ -1,9 +1,9 @@
 /** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
 import { messageOf } from '../../base/errors.js'
 import { dnsAddressOf, type NamedContainer } from '../container-names.js'
-import type { Assigned, DriverHost } from '../driver.js'
+import type { DriverHost } from '../driver.js'
 import type { ContainerPhase } from './container-unit.js'
-import type { Attachment } from './create-body.js'
+import type { Attachment, NetworkUser } from './create-body.js'
 import { type EngineInfo, whyBridgesHide } from './engine-watch.js'
 import { hostDns, planOptions, planServers } from './host-dns.js'
 
@@ -24,7 +24,7 @@ export class Names {
   }
 
   /** Returns what to create the container with. Call `leave` afterwards, also after a failure. */
-  async join(task: Assigned, networks: readonly Attachment[], info: EngineInfo): Promise<Naming> {
+  async join(task: NetworkUser, networks: readonly Attachment[], info: EngineInfo): Promise<Naming> {
     const { names } = this.#host
     const bridges = networks.flatMap(({ bridge }) => bridge ?? [])
     if (names === undefined || bridges[0] === undefined) return { networks }

@@ -1,14 +1,15 @@
 /** Keeps a bridge network on the engine for each cluster network, for as long as a task of this node uses it. */
+
 import { readFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import type { NetworkRef } from '../../model/network.js'
+import { type Scoped, scopeOf } from '../../model/scope.js'
 import { parseSubnet, type Subnet } from '../../model/subnet.js'
-import type { Assigned } from '../driver.js'
-import { type Attachment, aliasesOf } from './create-body.js'
+import { type Attachment, aliasesOf, type NetworkUser } from './create-body.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
-import { label, ofNode } from './labels.js'
+import { label, namespaceLabels, ofNode } from './labels.js'
 import { addressPlan, freeSubnet, routedSubnets } from './subnets.js'
 
 type Listed = Dockerode.NetworkInspectInfo
@@ -35,16 +36,16 @@ export class Networks {
   }
 
   /** Protects the task's networks from removal until `leave`. */
-  #hold(task: Assigned): void {
+  #hold(task: NetworkUser): void {
     for (const { id } of networksOf(task)) this.#users.set(id, (this.#users.get(id) ?? new Set<string>()).add(task.id))
   }
 
   /** Creates the task's networks where they are missing. Call `leave` afterwards, also after a failure. */
-  async join(task: Assigned): Promise<readonly Attachment[]> {
+  async join(task: NetworkUser): Promise<readonly Attachment[]> {
     this.#hold(task)
     const attachments: Attachment[] = []
     for (const network of networksOf(task)) {
-      const bridge = await this.#inTurn(() => this.#ensure(network)).catch((cause: unknown) => {
+      const bridge = await this.#inTurn(() => this.#ensure(network, task.spec)).catch((cause: unknown) => {
         throw new Error(`network ${network.name}: ${messageOf(cause)}`, { cause })
       })
       attachments.push({ ...bridge, aliases: reservedNames.includes(bridge.name) ? [] : aliasesOf(task, network.name) })
@@ -53,7 +54,7 @@ export class Networks {
   }
 
   /** Ends the task's use of its networks. Returns whether one of them is now unused. */
-  leave(task: Assigned): boolean {
+  leave(task: NetworkUser): boolean {
     const count = this.#users.size
     for (const { id } of networksOf(task)) {
       const users = this.#users.get(id)
@@ -91,7 +92,7 @@ export class Networks {
     return result
   }
 
-  async #ensure(network: NetworkRef): Promise<Bridge> {
+  async #ensure(network: NetworkRef, owner: Scoped): Promise<Bridge> {
     const known = this.#bridges.get(network.id)
     if (known !== undefined) return known
     const listed = await this.#engine.read<Listed[]>('/networks')
@@ -104,14 +105,15 @@ export class Networks {
     const own = listed.find(({ Labels }) => Labels?.[label.node] === this.#node && Labels[label.network] === network.id)
     const bridge =
       own === undefined
-        ? await this.#create(network, listed)
-        : ownBridge(network, own, parseSubnet(own.IPAM?.Config?.[0]?.Subnet ?? ''))
+        ? await this.#create(network, owner, listed)
+        : ownBridge(network, owner, own, parseSubnet(own.IPAM?.Config?.[0]?.Subnet ?? ''))
     this.#bridges.set(network.id, bridge)
     return bridge
   }
 
-  async #create(network: NetworkRef, listed: readonly Listed[]): Promise<Bridge> {
-    const { id, name, engine: settings = {} } = network
+  async #create(network: NetworkRef, owner: Scoped, listed: readonly Listed[]): Promise<Bridge> {
+    const { id, engine: settings = {} } = network
+    const name = scopeOf(owner) + network.name
     const taken = await takenSubnets(listed)
     const plainName = reservedNames.includes(name) ? `skein_${name}` : name
     const fixed = parseSubnet(settings.subnet ?? '')
@@ -128,11 +130,11 @@ export class Networks {
         Internal: settings.internal,
         Options: settings.driverOptions,
         IPAM: { Driver: 'default', Config: [addressPlan(subnet)] },
-        Labels: { [label.node]: this.#node, [label.network]: id },
+        Labels: { [label.node]: this.#node, [label.network]: id, ...namespaceLabels(owner) },
       }
       try {
         const { Id } = await this.#engine.call<{ Id: string }>('POST', '/networks/create', { body })
-        return ownBridge(network, { Id, Name }, subnet)
+        return ownBridge(network, owner, { Id, Name }, subnet)
       } catch (error) {
         const isRace = statusOf(error) === 409 || (fixed === undefined && /overlap|already in use/i.test(messageOf(error)))
         if (!isRace || tries === createTriesMax) throw error
@@ -142,12 +144,21 @@ export class Networks {
   }
 }
 
-function ownBridge({ id, engine }: NetworkRef, { Id, Name }: Pick<Listed, 'Id' | 'Name'>, subnet: Subnet | undefined): Bridge {
+function ownBridge(
+  { id, engine }: NetworkRef,
+  owner: Scoped,
+  { Id, Name }: Pick<Listed, 'Id' | 'Name'>,
+  subnet: Subnet | undefined,
+): Bridge {
   const device = engine?.driverOptions?.['com.docker.network.bridge.name'] ?? `br-${Id.slice(0, 12)}`
-  return { id: Id, name: Name, bridge: subnet && { network: id, device, subnet } }
+  return {
+    id: Id,
+    name: Name,
+    bridge: subnet && { network: id, device, subnet, ...(owner.namespace !== undefined && { isWalled: true }) },
+  }
 }
 
-function networksOf({ spec }: Assigned): readonly NetworkRef[] {
+function networksOf({ spec }: NetworkUser): readonly NetworkRef[] {
   return spec.container?.networkMode === undefined ? spec.networks : []
 }
 

@@ -50,7 +50,16 @@ export async function lookUpTag(reference: ImageReference, access: RegistryAcces
     if (head.status !== 200) return refusalOf(head)
     const digest = String(head.headers['docker-content-digest'])
     if (digestForm.test(digest)) return { type: 'found', digest }
-    const whole = await request('GET', registry, path, access)
+    return await hashManifest(reference, access)
+  } catch (error) {
+    return unreachable(error, access)
+  }
+}
+
+/** Fetches the manifest and computes its digest, instead of taking the registry's word. Never rejects. */
+export async function hashManifest(reference: ImageReference, access: RegistryAccess): Promise<RegistryAnswer> {
+  try {
+    const whole = await request('GET', reference.registry, manifestPath(reference), access)
     if (whole.status !== 200) return refusalOf(whole)
     if (!whole.body.includes('"schemaVersion"')) return { type: 'unreachable', why: 'the answer is not a manifest' }
     return { type: 'found', digest: `sha256:${createHash('sha256').update(whole.body).digest('hex')}` }

@@ -2,12 +2,14 @@
  * An image's own VOLUME belongs to the slot, and passes to the slot's next container on this engine. The volumes are found by
  * their labels, so they outlast the peer. The leader removes them with the slot.
  */
+
 import { createHash } from 'node:crypto'
 import type Dockerode from 'dockerode'
+import { type Scoped, scopeOf } from '../../model/scope.js'
 import type { Assigned } from '../driver.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'
-import { label, volumeLabel } from './labels.js'
+import { label, namespaceLabels, volumeLabel } from './labels.js'
 import { isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
 
 /** A volume of a container, at one of its image's VOLUME paths. */
@@ -20,7 +22,7 @@ export interface HeldVolume {
   readonly labels: Readonly<Record<string, string>>
 }
 
-export interface SlotOwner {
+export interface SlotOwner extends Scoped {
   readonly cluster: string
   readonly node: string
   /** `SERVICE.SLOT`. A global service has slot 0, because its slots are numbered anew when a node returns. */
@@ -42,7 +44,7 @@ export function chooseVolumes(
 ): readonly HeldVolume[] {
   const newestFirst = [...ofSlot].sort((a, b) => Date.parse(b.CreatedAt ?? '') - Date.parse(a.CreatedAt ?? '')).map(heldOf)
   return paths.map((path) => {
-    const known = newestFirst.filter((each) => each.path === path)
+    const known = newestFirst.filter((each) => each.path === path && each.name.startsWith(scopeOf(owner)))
     const busy = known.find(({ source }) => isMountedIn(running, source))
     const taken = busy === undefined ? known[0] : task.isHeld === true ? busy : undefined
     return taken ?? newVolume(task.id, owner, path)
@@ -53,10 +55,10 @@ function heldOf({ Name, Labels }: Pick<ListedVolume, 'Name' | 'Labels'>): HeldVo
   return { path: Labels[volumeLabel.path] ?? '', name: Name, source: Labels[volumeLabel.standsFor] ?? Name, labels: Labels }
 }
 
-function newVolume(task: string, { cluster, node, slot }: SlotOwner, path: string): HeldVolume {
-  const name = `skein-${task.replace(/[^-\w.]/g, '_')}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`
+function newVolume(task: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): HeldVolume {
+  const name = `${scopeOf(owner)}skein-${task.replace(/[^-\w.]/g, '_')}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`
   const labels = { [volumeLabel.cluster]: cluster, [label.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
-  return { path, name, source: name, labels }
+  return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
 
 export function isMountedIn(containers: readonly Running[], volume: string): boolean {

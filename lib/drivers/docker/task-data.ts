@@ -1,4 +1,5 @@
 /** The volumes and paths of one node's containers: waits until the leader admits them, and keeps two containers off one volume. */
+
 import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -6,6 +7,7 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Mount } from '../../model/mount.js'
+import { scopedOf } from '../../model/scope.js'
 import { imagePathsOf } from '../../model/volume.js'
 import type { Assigned } from '../driver.js'
 import type { Admission, EngineStoreHost } from '../engine-store.js'
@@ -55,7 +57,7 @@ export class TaskData {
     const { existing = [], isGlobal = false } =
       paths.length > 0 || mounts.some(mayBeBound) ? await this.#admitted(task, paths, signal) : {}
     const others = mounts.filter(({ target }) => !paths.includes(posix.resolve(target)))
-    const given = engineMounts(others, { cluster: host().cluster, volumeId: randomUUID(), existing })
+    const given = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
     if (paths.length === 0) return given
     const owner = this.#ownerOf(task, { isGlobal })
     const [ofSlot, running] = await Promise.all([volumesOfSlot(engine, owner, signal), this.#running(signal)])
@@ -126,8 +128,13 @@ export class TaskData {
     }
   }
 
-  #ownerOf({ service, slot }: Assigned, { isGlobal }: { readonly isGlobal: boolean }): SlotOwner {
-    return { cluster: this.#parts.host().cluster, node: this.#parts.node, slot: `${service}.${isGlobal ? 0 : slot}` }
+  #ownerOf({ service, slot, spec }: Assigned, { isGlobal }: { readonly isGlobal: boolean }): SlotOwner {
+    return {
+      ...scopedOf(spec),
+      cluster: this.#parts.host().cluster,
+      node: this.#parts.node,
+      slot: `${service}.${isGlobal ? 0 : slot}`,
+    }
   }
 
   #running(signal: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {

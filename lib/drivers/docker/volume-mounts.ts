@@ -4,12 +4,13 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { SkeinError } from '../../base/errors.js'
 import type { BindMount, Mount, TmpfsMount } from '../../model/mount.js'
+import type { Scoped } from '../../model/scope.js'
 import { isOnNodeDisk } from '../../model/volume.js'
 import type { EngineVolume } from '../engine-store.js'
 import { type Engine, ignoring } from './engine.js'
 import { failureOf } from './image-requests.js'
 import { factsOf } from './inspect-data.js'
-import { volumeLabel } from './labels.js'
+import { namespaceLabels, volumeLabel } from './labels.js'
 
 export interface EngineMounts {
   readonly Mounts: Dockerode.MountSettings[]
@@ -19,7 +20,7 @@ export interface EngineMounts {
   readonly Tmpfs: Readonly<Record<string, string>>
 }
 
-export interface MountFacts {
+export interface MountFacts extends Scoped {
   readonly cluster: string
   /** Marks the volumes that this container creates. */
   readonly volumeId: string
@@ -48,7 +49,7 @@ function shortForm({ source, target, readOnly, propagation }: BindMount): string
   return `${source}:${target}:${readOnly === true ? 'ro' : 'rw'}${propagation === undefined ? '' : `,${propagation}`}`
 }
 
-function longForm(mount: Mount, { cluster, volumeId }: MountFacts): Dockerode.MountSettings {
+function longForm(mount: Mount, { cluster, volumeId, ...owner }: MountFacts): Dockerode.MountSettings {
   const common = { Type: mount.type, Source: '', Target: mount.target, ReadOnly: mount.readOnly ?? false }
   switch (mount.type) {
     case 'bind':
@@ -57,7 +58,13 @@ function longForm(mount: Mount, { cluster, volumeId }: MountFacts): Dockerode.Mo
       return { ...common, TmpfsOptions: { SizeBytes: mount.sizeBytes ?? 0, Mode: mount.mode ?? 0 } }
     case 'volume': {
       const { source = '', noCopy = false, labels, driver = '', driverOptions = {} } = mount
-      const Labels = { ...labels, ...(source !== '' && { [volumeLabel.cluster]: cluster, [volumeLabel.id]: volumeId }) }
+      // With skein's own labels, a tenant's volume could pass for the slot volume of another service.
+      const given = Object.entries(labels ?? {}).filter(([key]) => owner.namespace === undefined || !key.startsWith('skein.'))
+      const Labels = {
+        ...Object.fromEntries(given),
+        ...namespaceLabels(mount.external ? {} : owner),
+        ...(source !== '' && { [volumeLabel.cluster]: cluster, [volumeLabel.id]: volumeId }),
+      }
       return {
         ...common,
         Source: source,

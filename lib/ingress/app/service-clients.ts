@@ -85,7 +85,8 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'service: expected the name or id of a service', { option: 'service' })
     const { catalog, silentNodes } = this.#world
     this.#balancer.silentNodes = silentNodes()
-    return catalog.named(name) ?? catalog.service(name)
+    const service = catalog.named(name) ?? catalog.service(name)
+    return service?.namespace === undefined ? service : undefined
   }
 
   /** Undefined if the host is not a service. A URL without a port arrives as 80, and means the service's main port. */

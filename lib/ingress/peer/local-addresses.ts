@@ -6,6 +6,7 @@ import { pause } from '../../base/pause.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
 import { type Catalog, stackOf, variablesFor } from '../../discovery/index.js'
 import type { ServiceVariable } from '../../model/catalog.js'
+import { inNamespace } from '../../model/namespace.js'
 import { hasOwnAddress } from '../../model/port.js'
 import type { LocalAddress } from '../destination.js'
 import type { TaskPorts } from './task-ports.js'
@@ -38,7 +39,10 @@ export class LocalAddresses {
   /** A user is a task's id, or the app. */
   readonly #byUser = new Map<string, Held[]>()
   /** When each service with ports appeared in its stack, by id. */
-  readonly #appeared = new Map<string, { readonly stack: string; readonly atMs: number }>()
+  readonly #appeared = new Map<
+    string,
+    { readonly namespace: string | undefined; readonly stack: string; readonly atMs: number }
+  >()
   readonly #inTurn = limited(1)
 
   constructor(world: AddressesWorld) {
@@ -47,8 +51,8 @@ export class LocalAddresses {
       for (const id of removed) this.#appeared.delete(id)
       // A new session brings all services at once, which is no sign of a deploy.
       const atMs = isComplete ? Number.NEGATIVE_INFINITY : world.clock.now()
-      for (const { id, stack, ports } of services)
-        if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { stack, atMs })
+      for (const { id, namespace, stack, ports } of services)
+        if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { namespace, stack, atMs })
     })
   }
 
@@ -60,9 +64,11 @@ export class LocalAddresses {
   async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
     if (hasOwnAddress(spec)) return []
     const { catalog } = this.#world
-    await this.#settled(stackOf(serviceName, catalog.services()), signal)
+    const services = () => catalog.services().filter(({ namespace }) => namespace === spec.namespace)
+    await this.#settled(spec.namespace, stackOf(serviceName, services()), signal)
     const variables: ServiceVariable[] = []
-    for (const wanted of variablesFor(serviceName, spec.networks, catalog.services())) {
+    for (const each of variablesFor(serviceName, spec.networks, services())) {
+      const wanted = { ...each, ...inNamespace(spec.namespace) }
       const localPort = await this.take(id, wanted)
       const shared = this.#held.get(localPort)?.variables
       const variable = shared?.get(wanted.variable) ?? { ...wanted, localPort }
@@ -73,11 +79,12 @@ export class LocalAddresses {
   }
 
   /** All users of a service's port share one local port. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
-  take(user: string, { service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
+  take(user: string, { namespace, service, portName }: Omit<LocalAddress, 'localPort'>): Promise<number> {
     return this.#inTurn(async () => {
-      const name = nameOf({ service, portName })
+      const address = { ...inNamespace(namespace), service, portName }
+      const name = nameOf(address)
       const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#world.ports.free(name))
-      this.hold(user, [{ service, portName, localPort }])
+      this.hold(user, [{ ...address, localPort }])
       return localPort
     })
   }
@@ -112,11 +119,15 @@ export class LocalAddresses {
     return this.#held.size < before
   }
 
-  async #settled(stack: string | undefined, signal: AbortSignal): Promise<void> {
+  async #settled(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {
     const { clock } = this.#world
     const untilMs = clock.now() + settleMs.most
     while (stack !== undefined && !signal.aborted) {
-      const grownMs = Math.max(...[...this.#appeared.values()].flatMap((each) => (each.stack === stack ? each.atMs : [])))
+      const grownMs = Math.max(
+        ...[...this.#appeared.values()].flatMap((each) =>
+          each.stack === stack && each.namespace === namespace ? each.atMs : [],
+        ),
+      )
       const leftMs = Math.min(grownMs + settleMs.quiet, untilMs) - clock.now()
       if (leftMs <= 0) return
       await pause(clock, leftMs, signal)
@@ -125,6 +136,6 @@ export class LocalAddresses {
 }
 
 /** A port's name may consist of digits, so a number is written differently. */
-function nameOf({ service, portName = '' }: Omit<LocalAddress, 'localPort'>): string {
-  return `${service}${typeof portName === 'number' ? ':' : '/'}${portName}`
+function nameOf({ namespace = '', service, portName = '' }: Omit<LocalAddress, 'localPort'>): string {
+  return `${namespace} ${service}${typeof portName === 'number' ? ':' : '/'}${portName}`
 }

@@ -61,8 +61,8 @@ export class LoopbackPorts implements ProxyPart {
     this.#gateway?.then((server) => server.close(), ignore)
   }
 
-  #forward(client: Socket, { service: name, portName }: LocalAddress): void {
-    const service = this.#context.catalog.named(name)
+  #forward(client: Socket, { namespace, service: name, portName }: LocalAddress): void {
+    const service = this.#context.catalog.named(name, namespace)
     const port =
       service && (typeof portName === 'number' ? portByNumber(service, 'tcp', portName) : portByName(service, portName))
     if (service === undefined || port === undefined) reset(client)

@@ -22,6 +22,7 @@ import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
 import { VirtualNetworks } from './names/virtual-networks.js'
+import { Wall } from './names/wall.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
 import { whyNotServing } from './serving.js'
@@ -83,7 +84,15 @@ export class NodeProxy {
     }
     this.#drains = new Drains(this.#context, (task) => this.#announce(task, 'closeStreams'))
     this.#published = new PublishedPorts(this.#context)
-    this.#virtual = new VirtualNetworks(this.#context)
+    this.#virtual = new VirtualNetworks(
+      this.#context,
+      new Wall({
+        node,
+        services: () => catalog.services(),
+        httpPorts: () => this.#http.ports,
+        peers: () => this.#otherNodes?.peers ?? [],
+      }),
+    )
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
     this.#http = new HttpRoutes(this.#context)
     this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]

@@ -29,7 +29,11 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
     'routes.why': async ({ url, addresses }, context) => {
       const { walkUrl } = await import('../http/walk-url.js')
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
-      const steps = await walkUrl({ ...certificateWorld(world), proxies, acmeFailure, explain }, targetOf(url), addresses)
+      const steps = await walkUrl(
+        { ...certificateWorld(world), sight: context, proxies, acmeFailure, explain },
+        targetOf(url),
+        addresses,
+      )
       const broken = steps.find(({ state }) => state === 'broken')
       return { url, steps, ...(broken && { broken }) }
     },

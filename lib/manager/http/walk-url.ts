@@ -5,6 +5,7 @@ import type { PathStep } from '../../contract/routes.js'
 import { isContainer } from '../../model/driver-abilities.js'
 import { isFailing } from '../../model/health.js'
 import { RouteIndex } from '../../model/http-route.js'
+import { defaultNamespace, type Sight, sees } from '../../model/namespace.js'
 import type { ResolvedPort, TaskPort } from '../../model/port.js'
 import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
@@ -12,11 +13,14 @@ import { taskId } from '../../model/task.js'
 import type { UrlTarget } from '../../model/url-target.js'
 import { allRoutes, type OwnedRoute, pemOf } from '../../store/nouns/service/http-routes.js'
 import type { View } from '../../store/view.js'
+import { type NamespaceView, within } from '../../store/within.js'
 import { presentMode } from '../control/present-mode.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
 import { listProblems, type NodeAnswer, type Proxies } from './proxies.js'
 
 export interface WalkWorld extends CertificateWorld {
+  /** Routes, ports and services that the caller may not see count as missing. */
+  readonly sight: Sight
   readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
   acmeFailure(host: string): string | undefined
   explain(task: Task): Promise<string>
@@ -32,26 +36,28 @@ const probedTasksMax = 32
 const found = (step: PathStep['step'], state: PathStep['state'], text: string): PathStep => ({ step, state, text })
 
 export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
-  const { view, proxies } = world
+  const { view, proxies, sight } = world
+  const [seen, routes] = [within(view, sight), allRoutes(view).filter(({ service }) => sees(sight, service))]
   const { scheme, host, port, path } = target
-  const index = new RouteIndex(allRoutes(view))
+  const index = new RouteIndex(routes)
   const route = index.find(host, path)
-  const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, target) : undefined
+  const inner = addresses.length === 0 && route?.host !== host ? namedBackend(view, seen, target) : undefined
   if (inner !== undefined)
     return [
       found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
       ...(await walkTasks(world, inner)),
     ]
 
-  const published = publishedBackend(view, port)
-  const answers = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
+  const published = publishedBackend(view, seen, port)
+  const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
+  const answers = sight.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
   const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
   const steps = [judgeName(host, addresses, reached), judgeListeners(port, reached.length > 0 ? reached : answers)]
   if (published !== undefined) {
     steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
     return [...steps, ...(await walkTasks(world, published))]
   }
-  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...allRoutes(view)])]
+  if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], sight)]
 
   const { service, portIndex } = route
   const isRedirected = scheme === 'http' && index.redirects(host, route)
@@ -71,19 +77,24 @@ function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPor
 }
 
 /** The service that `web` or `web.stack` names within the cluster. */
-function namedBackend(view: View, { host, port }: UrlTarget): Backend | undefined {
-  const service = view.serviceByName(host.split('.').reverse().join('_'))
+function namedBackend(view: View, seen: NamespaceView, { host, port }: UrlTarget): Backend | undefined {
+  const service = seen.serviceByName(host.split('.').reverse().join('_'))
   if (service === undefined) return undefined
   const declared = !isContainer(service.spec.task) ? portsOf(view, service).filter(({ protocol }) => protocol === 'tcp') : []
   return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
 }
 
-function publishedBackend(view: View, number: number): Backend | undefined {
-  for (const service of view.services()) {
+function publishedBackend(view: View, seen: NamespaceView, number: number): Backend | undefined {
+  for (const service of seen.services()) {
     const port = portsOf(view, service).find(({ published, protocol }) => published === number && protocol === 'tcp')
     if (port !== undefined) return { service, port }
   }
   return undefined
+}
+
+/** A proxy names the service that has taken the port of the routes. */
+function withoutHolder(answer: NodeAnswer): NodeAnswer {
+  return { ...answer, problem: answer.problem?.replace(/by service \S+/, 'by a service') }
 }
 
 function isAt({ node, addresses }: NodeAnswer, address: string): boolean {
@@ -110,9 +121,9 @@ function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep 
     : found('listening node', 'warning', `${words}; ${listProblems(answers)}`)
 }
 
-function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[]): PathStep {
+function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Sight): PathStep {
   const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
-  const words = `no route takes ${host}${path}, and no service publishes port ${port}`
+  const words = `no route takes ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
   return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js'
+import { scopedImage } from '../../model/scope.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import type { Engines } from '../engines/engines.js'
@@ -14,10 +15,12 @@ const pruneWithinMs = 120_000
 function neededImages(view: View): readonly string[] {
   const needed = new Set<string>()
   for (const service of view.services()) {
+    const owner = view.spec(service.id, service.specVersion)?.task ?? {}
     const kept = (service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion))
     for (const spec of [service.spec, service.previous, ...kept]) {
       const { image = '', localImage } = spec?.task ?? {}
       for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
+      if (image !== '') needed.add(scopedImage(owner, image))
     }
   }
   return [...needed].sort()

@@ -14,6 +14,8 @@ import type { NetworkGossip, RowRef } from './network-gossip.js'
 /** Changed tasks tracked for a slow watcher. Beyond this number the watcher compares all endpoints. */
 const changedMax = 1_024
 
+/** The app belongs to `default`, and sees no endpoint of another namespace. */
+type Filter = EndpointFilter & { readonly seesAll?: true }
 type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
 type Clients = Omit<Endpoints, 'list' | 'watch'>
 
@@ -36,6 +38,11 @@ export class PeerEndpoints implements Endpoints {
 
   list(filter: EndpointFilter = {}): readonly Endpoint[] {
     refuseUnknown('endpoints.list', filter, ['service', 'network'], sharedOptions)
+    return this.listAmong(filter)
+  }
+
+  /** For the manager, which may ask for every namespace. */
+  listAmong(filter: Filter): readonly Endpoint[] {
     return [...this.#endpointsOf(this.#networks.rows(), filter), ...this.announcements.list(filter)].sort(byServiceAndSlot)
   }
 
@@ -60,8 +67,9 @@ export class PeerEndpoints implements Endpoints {
     return this.clients
   }
 
-  #endpointsOf(rows: Iterable<HeldRow>, filter: EndpointFilter): readonly Endpoint[] {
-    return endpointsOf(rows, filter, { catalog: this.catalog, isUsable: (row) => this.#networks.isUsable(row) })
+  #endpointsOf(rows: Iterable<HeldRow>, filter: Filter): readonly Endpoint[] {
+    const seen = filter.seesAll ? rows : [...rows].filter(({ value }) => value.namespace === undefined)
+    return endpointsOf(seen, filter, { catalog: this.catalog, isUsable: (row) => this.#networks.isUsable(row) })
   }
 
   async *watch({
@@ -69,6 +77,10 @@ export class PeerEndpoints implements Endpoints {
     ...filter
   }: EndpointFilter & { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly EndpointChange[], void> {
     refuseUnknown('endpoints.watch', filter, ['service', 'network', 'signal'], sharedOptions)
+    yield* this.watchAmong(filter, signal)
+  }
+
+  async *watchAmong(filter: Filter, signal: AbortSignal | undefined): AsyncGenerator<readonly EndpointChange[], void> {
     const over = signal === undefined ? this.#stopping.signal : AbortSignal.any([signal, this.#stopping.signal])
     const told = new Map<string, Endpoint>()
     // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.
@@ -103,12 +115,8 @@ export class PeerEndpoints implements Endpoints {
     }
   }
 
-  #changesOf(
-    changed: ReadonlyMap<string, RowRef> | 'all',
-    told: Map<string, Endpoint>,
-    filter: EndpointFilter,
-  ): EndpointChange[] {
-    if (changed === 'all') return differences(told, this.list(filter), told)
+  #changesOf(changed: ReadonlyMap<string, RowRef> | 'all', told: Map<string, Endpoint>, filter: Filter): EndpointChange[] {
+    if (changed === 'all') return differences(told, this.listAmong(filter), told)
     const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row)])
     if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', told, filter)
     const toldOfThem = new Map<string, Endpoint>()

@@ -39,6 +39,11 @@ export class Attachments {
     return leftAtMs !== undefined && nowMs() - leftAtMs < forMs
   }
 
+  /** The networks that have a node. */
+  networks(): Iterable<string> {
+    return this.#counts.keys()
+  }
+
   nodes(network: string): Iterable<string> {
     return this.#counts.get(network)?.keys() ?? []
   }

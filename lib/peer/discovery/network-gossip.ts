@@ -7,6 +7,7 @@
 import type { Clock } from '../../base/clock.js'
 import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../contract/peers/endpoint-rows.js'
 import type { HeldRow } from '../../discovery/index.js'
+import { defaultNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'
@@ -135,8 +136,9 @@ export class NetworkGossip implements EndpointSink {
     const unlisten = store.onChange((changes) => {
       // An empty list means that a snapshot replaced all tables.
       if (changes.length === 0) return reset()
-      if (changes.some(({ kind }) => kind === 'network')) this.#holdAll()
-      if (authority.attachments.follow(store.view(), changes)) this.meetSoon()
+      const hasMoved = authority.attachments.follow(store.view(), changes)
+      if (changes.some(({ kind }) => kind === 'network') || (hasMoved && store.view().namespaceCount() > 0)) this.#holdAll()
+      if (hasMoved) this.meetSoon()
       for (const change of changes) {
         if (change.kind === 'node') this.#judge(change.type === 'set' ? change.object.id : change.was.id)
         if (change.kind === 'task') this.#tellOf(change.type === 'set' ? change.object : change.was)
@@ -326,13 +328,22 @@ export class NetworkGossip implements EndpointSink {
     }
   }
 
-  /** Holds every network in the store, plus the networks of local tasks, which the tables may lack. */
+  /**
+   * Holds every network of `default`, plus the networks of local tasks, which the tables may lack. The network of another
+   * namespace is held only while it has tasks, so an idle namespace costs nothing.
+   */
   #holdAll(): void {
     if (this.#authority === undefined) return
-    const networks = [...this.#authority.store.view().networks()]
+    const view = this.#authority.store.view()
+    const used = [...this.#authority.attachments.networks()].flatMap((id) => view.network(id) ?? [])
+    const networks = new Set([...view.networksIn(defaultNamespace), ...used])
     for (const network of networks) this.#join(network, 'holder')
-    const held = new Set([...networks.map(({ id }) => id), ...this.#own])
-    for (const id of [...this.#joined.keys()]) if (!held.has(id)) this.#leave(id)
+    const held = new Set([...Array.from(networks, ({ id }) => id), ...this.#own])
+    for (const [id, joined] of [...this.#joined]) {
+      if (held.has(id)) continue
+      if (view.network(id) === undefined) this.#leave(id)
+      else joined.cancelLeave ??= this.#o.clock.after(2 * lingerMs, () => this.#leave(id))
+    }
   }
 
   #join(network: NetworkRef, part: 'holder' | 'reader' | 'author'): Joined {

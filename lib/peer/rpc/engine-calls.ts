@@ -26,9 +26,9 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
     cluster,
     nodeName,
     node: ref,
-    async credentials(image, signal) {
+    async credentials(image, signal, tenant) {
       const head = headOf('pull', { signal, deadlineMs: credentialsWithinMs })
-      return (await caller.call('images.credentials', { ref, image }, head)) ?? undefined
+      return (await caller.call('images.credentials', { ref, image, ...(tenant && { tenant }) }, head)) ?? undefined
     },
     async admit(task, imagePaths, signal) {
       try {
@@ -39,9 +39,11 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
         throw error
       }
     },
-    progress(image, words) {
+    progress(image, words, tenant) {
       // The next report replaces a lost one.
-      caller.call('images.progress', { ref, image, words }, headOf('pull', undefined)).catch(() => undefined)
+      caller
+        .call('images.progress', { ref, image, words, ...(tenant && { tenant }) }, headOf('pull', undefined))
+        .catch(() => undefined)
     },
   }
 }

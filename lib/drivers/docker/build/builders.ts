@@ -31,10 +31,7 @@ const dockerfileBytesMax = 16 * 1024 ** 2
 export async function buildImage(job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
   const entries = await job.context.entries()
-  const file = entries.find(({ path }) => path === settings.dockerfile)
-  if (file === undefined || file.sizeBytes > dockerfileBytesMax)
-    throw new Error('the Dockerfile is missing, or larger than 16 MiB')
-  const dockerfile = await withFrontend(job, await text(Readable.from(file.content())))
+  const dockerfile = await withFrontend(job, await dockerfileOf(job, entries))
   const facts = readDockerfile(dockerfile, settings.args, settings.target)
   if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
   // BuildKit keeps no base image, so the next build would need the registry again.
@@ -44,7 +41,7 @@ export async function buildImage(job: BuildJob): Promise<void> {
     if (failure !== undefined && settings.pull) throw new Error(failure)
   }
   try {
-    const context = entries.filter((entry) => entry !== file && entry.path !== '.dockerignore')
+    const context = entries.filter((entry) => entry.path !== settings.dockerfile && entry.path !== '.dockerignore')
     await buildWithKit(job, dockerfile, context)
   } catch (error) {
     const { why } = failureOf(error)
@@ -52,6 +49,13 @@ export async function buildImage(job: BuildJob): Promise<void> {
     job.print(`BuildKit failed, so the classic builder takes over: ${why}`)
     await buildClassic(job, facts)
   }
+}
+
+export async function dockerfileOf({ settings }: BuildJob, entries: readonly ContextEntry[]): Promise<string> {
+  const file = entries.find(({ path }) => path === settings.dockerfile)
+  if (file === undefined || file.sizeBytes > dockerfileBytesMax)
+    throw new Error('the Dockerfile is missing, or larger than 16 MiB')
+  return await text(Readable.from(file.content()))
 }
 
 /** Docker's own frontend is only a newer version of the engine's parser, so a build goes on without it. */
@@ -108,11 +112,11 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
   }
 }
 
-async function buildClassic(job: BuildJob, facts: DockerfileFacts): Promise<void> {
+export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archive = job.context.archive()): Promise<void> {
   const { engine, settings, logins, signal } = job
   const query = queryOf(job, platformArgs(facts, settings, await engine.version(signal)))
   // The engine's answer carries the failure, if the file is closed under a cancelled upload.
-  const file = Readable.from(job.context.archive()).on('error', () => undefined)
+  const file = Readable.from(archive).on('error', () => undefined)
   for await (const { stream, status, id, aux } of eventsOf(engine, '/build', {
     query,
     headers: loginsHeader(logins),

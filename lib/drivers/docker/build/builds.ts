@@ -2,20 +2,20 @@ import { addAbortSignal, PassThrough } from 'node:stream'
 import { deferred } from '../../../base/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { parseImage, readImage } from '../../../model/image.js'
+import { scopedImage, scopeOf } from '../../../model/scope.js'
 import type { BuildOutput } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
-import type { ImageLedger } from '../image-ledger.js'
 import { noteOf } from '../image-marks.js'
 import { transferFailureWords } from '../image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../image-requests.js'
+import { lendImage } from '../tenant-images.js'
 import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
+import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
 
-export interface BuildWorld {
+export interface BuildWorld extends TenantWorld {
   readonly engine: Engine
-  readonly cluster: string
-  readonly ledger: ImageLedger
   readonly cache: BuildCache
 }
 
@@ -75,14 +75,20 @@ class Build {
 
   async #run(world: BuildWorld, order: BuildOrder): Promise<void> {
     const { engine, cluster, ledger } = world
-    const [{ image }, { signal }] = [order.settings, this.#cancelled]
+    const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
     const bring = <T>(work: () => Promise<T>) => ledger.bring(engine, image, undeployedMs, signal, work)
     try {
-      await bring(() => this.#build(engine, order))
+      await bring(() => this.#build(world, order))
       const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, image, signal)) ?? {}
       const note = noteOf(cluster, order.push ? 'pushed' : 'built', Id, image)
       const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
-      const end = order.push ? { digest: await bring(() => this.#push(engine, order, pushed ?? [])) } : {}
+      const push = () => this.#push(engine, order, pushed ?? [])
+      const end =
+        order.namespace !== undefined
+          ? await this.#handToTenant(world, order, Id, push)
+          : order.push
+            ? { digest: await bring(push) }
+            : {}
       await tagImage(engine, Id, note, signal)
       this.#end = end
     } catch (error) {
@@ -92,11 +98,26 @@ class Build {
     this.#wake()
   }
 
-  async #build(engine: Engine, order: BuildOrder): Promise<void> {
+  async #handToTenant(
+    world: BuildWorld,
+    order: BuildOrder,
+    id: string,
+    push: () => Promise<string>,
+  ): Promise<{ digest?: string }> {
+    const [{ image }, { signal }] = [order.settings, this.#cancelled]
+    await lendImage(world, order, { id, name: image }, signal)
+    if (!order.push) return {}
+    const digest = await underPublicName(world.engine, id, image, push)
+    await lendImage(world, order, { id, name: `${image}@${digest}` }, signal)
+    return { digest }
+  }
+
+  async #build(world: BuildWorld, order: BuildOrder): Promise<void> {
     const { signal } = this.#cancelled
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
     const [print, staged] = [(text: string) => this.#print(text), (id: string) => void this.#stages.push(id)]
-    await buildImage({ ...order, engine, context, signal, print, staged, output: this.#lines }).finally(() => context.close())
+    const job = { ...order, engine: world.engine, context, signal, print, staged, output: this.#lines }
+    await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
   }
 
   /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */
@@ -137,6 +158,8 @@ class Build {
 /** A build is cancelled when its client has not called for this long. */
 const abandonedMs = 120_000
 const buildsMax = 32
+/** The share of one namespace other than `default`. */
+const buildsOfTenantMax = 4
 /** A stopping peer waits this long for the cache of its last build to be noted. */
 const trimAtCloseMs = 5_000
 
@@ -148,13 +171,18 @@ export class Builds {
 
   start(world: BuildWorld, order: BuildOrder): null {
     if (this.#open.has(order.build)) return null
+    const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
+    if (order.namespace !== undefined && own >= buildsOfTenantMax) {
+      const words = `namespace ${order.namespace} already runs ${own} builds on this node, as many as it may; try again later`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'build' })
+    }
     if (this.#open.size >= buildsMax)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {
         what: 'build',
       })
     const build = new Build()
     this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })
-    const [{ image }, startedAtMs] = [order.settings, Date.now()]
+    const [image, startedAtMs] = [scopedImage(order, order.settings.image), Date.now()]
     const running = build
       .run(world, order)
       .then((stages) => world.cache.trim(world.engine, { image, startedAtMs, stages }, this.#closing.signal))

@@ -15,6 +15,8 @@ export interface ContextEntry {
   content(): AsyncIterable<Buffer> | Iterable<Buffer>
 }
 
+type SmallFile = readonly [shortPath: string, content: string]
+
 const blockBytes = 512
 /** BuildKit's messages may have 4 MiB. */
 const pieceBytes = 256 * 1024
@@ -25,6 +27,8 @@ const extendedBytesMax = 64 * 1024
 export class ContextFile {
   readonly #file: FileHandle
   #sizeBytes = 0
+  /** Where the last entry ends. Known after `entries`. */
+  #entriesBytes = 0
 
   private constructor(file: FileHandle) {
     this.#file = file
@@ -51,12 +55,20 @@ export class ContextFile {
     return this.#read(0, this.#sizeBytes)
   }
 
+  /** The archive with a further file before its entries, and another after them. Call `entries` first. */
+  async *archiveBetween(first: SmallFile, last: SmallFile): AsyncGenerator<Buffer> {
+    yield tarOf(first)
+    yield* this.#read(0, this.#entriesBytes)
+    yield Buffer.concat([tarOf(last), Buffer.alloc(2 * blockBytes)])
+  }
+
   /** Reads the format that `files/tar` writes. Parents come before their children, and missing parents are added. */
   async entries(): Promise<readonly ContextEntry[]> {
     const entries = new Map<string, ContextEntry>()
     let extended = new Map<string, string>()
     for (let at = 0; ; ) {
       const header = await this.#text(at, blockBytes)
+      this.#entriesBytes = at
       if (header.startsWith('\0')) return inTreeOrder(entries)
       const field = (from: number, length: number): string => header.slice(from, from + length).replace(/\0.*/s, '')
       const octal = (from: number, length: number): number => Number.parseInt(field(from, length), 8)
@@ -99,6 +111,18 @@ export class ContextFile {
 
 export function fileEntry(path: string, data: Buffer): ContextEntry {
   return { path, type: 'file', mode: 0o644, sizeBytes: data.length, modifiedSeconds: 0, link: '', content: () => [data] }
+}
+
+/** One entry in the oldest format of tar. The checksum counts its own field as spaces. */
+function tarOf([path, content]: SmallFile): Buffer {
+  const data = Buffer.from(content)
+  const entry = Buffer.alloc(blockBytes * (1 + Math.ceil(data.length / blockBytes)))
+  const fields = { 0: path, 100: '0000644', 124: data.length.toString(8).padStart(11, '0'), 148: '        0' }
+  for (const [at, field] of Object.entries(fields)) entry.write(field, Number(at))
+  const sum = entry.subarray(0, blockBytes).reduce((total, byte) => total + byte, 0)
+  entry.write(`${sum.toString(8).padStart(6, '0')}\0`, 148)
+  data.copy(entry, blockBytes)
+  return entry
 }
 
 function damaged(): Error {

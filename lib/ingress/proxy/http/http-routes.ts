@@ -74,7 +74,7 @@ export class HttpRoutes implements ProxyPart {
       return scheme === 'http' ? 'no service has a route' : 'no route has a certificate; set tls'
     const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
     const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
-    return holder && `port ${claim.port} is published by service ${holder.name}`
+    return holder && `port ${claim.port} is published by service ${holder.namespace === undefined ? holder.name : holder.id}`
   }
 
   /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */

@@ -1,6 +1,6 @@
 /** The containers of this node, by task and by address. */
 import { deferred } from '../../../base/deferred.js'
-import type { NamedContainer } from '../../../drivers/container-names.js'
+import type { NamedContainer, NetworkBridge } from '../../../drivers/container-names.js'
 
 export interface Container extends NamedContainer {
   /** Task id. */
@@ -50,6 +50,11 @@ export class Containers {
       this.#waiters.delete(check)
     })
   }
+}
+
+/** The firewall keeps a container from the listeners of other bridges, but a reload of the host's rules suspends that. */
+export function isOn({ bridges }: Container, { device }: NetworkBridge): boolean {
+  return bridges.some((bridge) => bridge.device === device)
 }
 
 function addressesOf(container: Container | undefined): readonly string[] {

@@ -9,10 +9,12 @@ import { devicesIn, installScript, type Rules, removeScript } from './rules.js'
 /** Another program may hold the lock of iptables for a while. */
 const timeoutMs = 30_000
 
+/** A user may choose a bridge's name, and the name becomes part of the rules. */
+export const deviceForm = /^\w[-\w.]{0,14}$/
+
 /** Makes the whole range local. The route vanishes with the bridge. */
 export async function claimRange(bridge: NetworkBridge): Promise<void> {
-  // A user may choose the name, and it becomes part of the rules.
-  if (!/^\w[-\w.]{0,14}$/.test(bridge.device)) throw new Error('the name of a bridge may have only letters, digits, -, _ and .')
+  if (!deviceForm.test(bridge.device)) throw new Error('the name of a bridge may have only letters, digits, -, _ and .')
   await route('replace', bridge)
 }
 
@@ -40,7 +42,7 @@ function route(verb: string, bridge: NetworkBridge): Promise<string> {
   return run('ip', ['route', verb, 'local', formatSubnet(virtualRangeOf(bridge)), 'dev', bridge.device, 'table', 'local'])
 }
 
-function restore(script: string): Promise<string> {
+export function restore(script: string): Promise<string> {
   return run('iptables-restore', ['--noflush', '--wait'], script)
 }
 

@@ -10,7 +10,7 @@ import { forwardUdp } from '../forward-udp.js'
 import { reset } from '../splice.js'
 import { AddressBook } from './address-book.js'
 import type { NetworkView } from './answer-name.js'
-import type { Containers } from './containers.js'
+import { type Containers, isOn } from './containers.js'
 import type { DnsServer } from './dns-server.js'
 import { OriginalPorts } from './original-port.js'
 import { keyOf, type Listener, Redirects } from './redirects.js'
@@ -110,6 +110,8 @@ export class VirtualNetwork implements NetworkView {
     const at = listener.address() as AddressInfo
     const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
       if (this.bridge.isShared && !(await this.#isTask(address))) return undefined
+      const client = this.#world.containers.at(address)
+      if (client !== undefined && !isOn(client, this.bridge)) return undefined
       return this.#destinationOf('port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at))
     }
     const forward = async (client: Socket): Promise<void> => {

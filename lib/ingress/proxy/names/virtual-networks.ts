@@ -1,14 +1,16 @@
 /** Names for containers: keeps a virtual network on each bridge that a container of this node uses. */
+
 import { messageOf } from '../../../base/errors.js'
 import { limited } from '../../../base/limited.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import { answerName } from './answer-name.js'
-import { Containers } from './containers.js'
+import { Containers, isOn } from './containers.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
-import { savedRules, sweep, uninstall } from './firewall.js'
+import { deviceForm, savedRules, sweep, uninstall } from './firewall.js'
 import { isInstalled } from './rules.js'
 import { VirtualNetwork } from './virtual-network.js'
+import type { Wall } from './wall.js'
 
 /** Changes within this time share one run of iptables. */
 const syncMs = 50
@@ -17,6 +19,7 @@ const repairMs = 5_000
 
 export class VirtualNetworks implements ProxyPart {
   readonly #context: ProxyContext
+  readonly #wall: Wall
   readonly #containers = new Containers()
   /** By device. */
   readonly #networks = new Map<string, VirtualNetwork>()
@@ -25,7 +28,8 @@ export class VirtualNetworks implements ProxyPart {
   #due: NodeJS.Timeout | undefined
   #isFinished = false
 
-  constructor(context: ProxyContext) {
+  constructor(context: ProxyContext, wall: Wall) {
+    this.#wall = wall
     this.#context = context
     context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
     context.catalog.observe(({ services, removed }) => {
@@ -79,12 +83,18 @@ export class VirtualNetworks implements ProxyPart {
         failures.push(error)
       }
     }
+    if (!this.#isFinished) await this.#syncWall()
     if (failures.length > 0) throw failures[0]
+  }
+
+  #syncWall(): Promise<void> {
+    return this.#wall.sync([...this.#networks.values()].flatMap(({ bridge }) => (deviceForm.test(bridge.device) ? bridge : [])))
   }
 
   async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
     const [context, containers, saved] = [this.#context, this.#containers, await savedRules()]
     await sweep(saved)
+    this.#wall.check(saved)
     const zone: Zone = {
       waitFor: (client) => containers.waitFor(client),
       resolve: (name, client) => this.#resolve(name, client, bridge),
@@ -100,6 +110,7 @@ export class VirtualNetworks implements ProxyPart {
   #resolve(name: string, client: string, asked: NetworkBridge): Resolution {
     if (name === probeName) return { addresses: [dnsAddressOf(asked)], ttlSeconds: 0 }
     const task = this.#containers.at(client)
+    if (task !== undefined && !isOn(task, asked)) return { forwardTo: [] }
     const networks = (task?.bridges ?? (asked.isShared ? [] : [asked])).flatMap(({ device }) => this.#networks.get(device) ?? [])
     const found = answerName(name, task ? { task, networks } : { networks }, this.#context.catalog)
     return found ?? { forwardTo: (task?.forwardTo ?? []).map((host) => ({ host, port: 53 })) }
@@ -112,6 +123,7 @@ export class VirtualNetworks implements ProxyPart {
       this.#networks.delete(device)
       redirects.close()
       await uninstall(bridge)
+      await this.#syncWall()
     }
   }
 
@@ -119,6 +131,7 @@ export class VirtualNetworks implements ProxyPart {
     if (this.#containers.all.size === 0) return
     const saved = await savedRules()
     for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
+    this.#wall.check(saved)
     await this.#sync(this.#bridges().values())
   }
 
