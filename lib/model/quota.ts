@@ -20,6 +20,10 @@ export interface Quota {
   readonly ports?: number
   /** Networks other than `default`. */
   readonly networks?: number
+  /** Volumes and paths that are bound to a node. */
+  readonly volumes?: number
+  /** Orders of ACME certificates within three hours, failed ones too. */
+  readonly acmeOrders?: number
   /** The number of secrets. */
   readonly secrets?: number
   /** The encrypted values and the labels of all secrets. */

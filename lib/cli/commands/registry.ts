@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import type { Registry } from '../../contract/images.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
 
 export function addRegistryCommands(program: Command, act: Act): void {
-  const registry = program.command('registry').description('logins to private image registries, for the whole cluster')
+  const registry = program.command('registry').description('logins to private image registries, for all nodes')
   const add = (usage: string, words: string): Command => addSharedOptions(registry.command(usage).description(words))
   const host = ['[registry]', 'host and port', 'docker.io'] as const
   add('login', 'store a user name and a password for the nodes that pull')
@@ -19,7 +19,7 @@ export function addRegistryCommands(program: Command, act: Act): void {
   add('logout', 'delete a login')
     .argument(...host)
     .action(act(logout))
-  add('ls', 'list the logins, without passwords').action(act(list))
+  add('ls', 'list the logins, without passwords').addOption(allNamespacesOption()).action(act(list))
 }
 
 async function login(
@@ -33,7 +33,11 @@ async function login(
   const done = await registries.login({ registry, username: flags.username, password }, session.call)
   if (done.unchecked !== undefined)
     session.output.say(`the login is stored, but the leader could not check it: ${printable(done.unchecked)}`)
-  session.output.value(done, `the cluster is logged in to ${done.registry} as ${printable(done.username)}`, done.registry)
+  session.output.value(
+    done,
+    `${done.namespace === undefined ? 'the cluster' : `namespace ${done.namespace}`} is logged in to ${done.registry} as ${printable(done.username)}`,
+    done.registry,
+  )
   return exitCodes.done
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { Volume } from '../../contract/volumes.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
 import type { Session } from '../session.js'
@@ -9,7 +9,7 @@ import { removeEach } from './remove-each.js'
 export function addVolumeCommands(program: Command, act: Act): void {
   const volume = program.command('volume').description('named volumes of containers, and the nodes that have their data')
   const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
-  add('ls', 'list the volumes').action(act(list))
+  add('ls', 'list the volumes').addOption(allNamespacesOption()).action(act(list))
   add('inspect <volume>', 'everything about one volume, as JSON').action(act(inspect))
   add('bind <volume> <node>', 'choose the node whose copy of a volume has the data')
     .option('--empty', 'accept a fresh start if the node lacks the data')

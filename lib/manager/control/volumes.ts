@@ -10,6 +10,7 @@ import { isTerminal } from '../../model/task.js'
 import { dataOf, dataWords, isPath, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
+import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { admitTask } from '../volumes/admit.js'
@@ -47,6 +48,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)
       await once(context, async () => {
+        refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!view().volume(name)) })
         const bind = await bindingFor(world, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })

@@ -7,12 +7,14 @@ import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { type AcmeOptions, acmeSecretName } from '../../model/http-route.js'
 import type { Op } from '../../store/command.js'
+import { quotaOf } from '../../store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../store/nouns/service/http-routes.js'
 import type { Store } from '../../store/store.js'
 import type { Keeper } from '../keepers/leadership.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { renewalMs } from './certificates.js'
+import { OrderBudget } from './order-budget.js'
 import { listProblems, type Proxies } from './proxies.js'
 
 export interface AcmeWorld {
@@ -42,6 +44,7 @@ interface Failure {
 const hourMs = 3_600_000
 const orderMs = 120_000
 const pollMs = 1_000
+const quotaPollMs = 60_000
 /** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
 const patientRounds = 5
 const directoryLabel = 'skein.acme-directory'
@@ -52,6 +55,9 @@ export class AcmeKeeper implements Keeper {
   readonly #world: AcmeWorld
   readonly #stopping = new AbortController()
   readonly #failures = new Map<string, Failure>()
+  /** The hosts that are due but wait for their namespace's budget, with that namespace. */
+  readonly #spentOf = new Map<string, string>()
+  readonly #budget = new OrderBudget()
   #cancel: (() => void) | undefined
   #unsubscribe: (() => void) | undefined
   #work: Promise<void> = Promise.resolve()
@@ -64,7 +70,7 @@ export class AcmeKeeper implements Keeper {
     this.#unsubscribe = this.#world.store.onChange((changes) => {
       if (changes.some((each) => each.kind === 'service' && each.type === 'set' && each.object.spec.routes)) this.#schedule(0)
     })
-    if (this.#hosts().length > 0) this.#schedule(0)
+    if (this.#hosts().size > 0) this.#schedule(0)
   }
 
   async stop(): Promise<void> {
@@ -76,7 +82,9 @@ export class AcmeKeeper implements Keeper {
 
   /** Why the last order for the host failed. */
   failureOf(host: string): string | undefined {
-    return this.#failures.get(host)?.why
+    const namespace = this.#spentOf.get(host)
+    if (namespace === undefined) return this.#failures.get(host)?.why
+    return `namespace ${namespace} has used its quota acmeOrders for these three hours; wait, or ask the cluster's admin to raise it`
   }
 
   #schedule(afterMs: number): void {
@@ -89,15 +97,43 @@ export class AcmeKeeper implements Keeper {
 
   async #round(): Promise<void> {
     const { clock } = this.#world
-    const hosts = new Set(this.#hosts())
+    const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
-    for (const host of hosts) if (!this.#stopping.signal.aborted && this.#dueMs(host) <= clock.wallMs()) await this.#renew(host)
-    const waitMs = this.#hosts().reduce((least, host) => Math.min(least, this.#dueMs(host) - clock.wallMs()), hourMs)
-    this.#schedule(Math.max(pollMs, waitMs))
+    // An order may take minutes, so a namespace gets one in each round.
+    const served = new Set<string>()
+    for (const [host, namespace] of hosts) {
+      if (this.#stopping.signal.aborted || (namespace !== undefined && served.has(namespace))) continue
+      if (Math.max(this.#dueMs(host), this.#allowedMs(namespace)) > clock.wallMs()) continue
+      if (namespace !== undefined) this.#budget.note(namespace, clock.wallMs())
+      if (namespace !== undefined) served.add(namespace)
+      await this.#renew(host)
+    }
+    this.#schedule(Math.max(pollMs, this.#planNext() - clock.wallMs()))
   }
 
-  #hosts(): readonly string[] {
-    return allRoutes(this.#world.store.view()).flatMap(({ tls, host }) => (tls === 'acme' ? [host] : []))
+  /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
+  #planNext(): number {
+    const nowMs = this.#world.clock.wallMs()
+    let nextMs = nowMs + hourMs
+    this.#spentOf.clear()
+    for (const [host, namespace] of this.#hosts()) {
+      const [dueMs, allowedMs] = [this.#dueMs(host), this.#allowedMs(namespace)]
+      if (namespace !== undefined && dueMs <= nowMs && allowedMs > nowMs) this.#spentOf.set(host, namespace)
+      nextMs = Math.min(nextMs, Math.max(dueMs, allowedMs))
+    }
+    // The admin may raise a quota at any time.
+    return this.#spentOf.size > 0 ? Math.min(nextMs, nowMs + quotaPollMs) : nextMs
+  }
+
+  #allowedMs(namespace: string | undefined): number {
+    const limit = quotaOf(this.#world.store.view(), namespace, 'acmeOrders')
+    return namespace === undefined || limit === undefined ? 0 : this.#budget.nextMs(namespace, limit)
+  }
+
+  /** Each with its namespace, which is undefined for `default`. */
+  #hosts(): ReadonlyMap<string, string | undefined> {
+    const routes = allRoutes(this.#world.store.view()).filter(({ tls }) => tls === 'acme')
+    return new Map(routes.map(({ host, service }) => [host, service.namespace]))
   }
 
   /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */

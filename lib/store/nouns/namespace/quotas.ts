@@ -30,6 +30,9 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   routes: { unit: 'count', default: 200, used: demanded('routes') },
   ports: { unit: 'count', default: 500, used: demanded('ports') },
   networks: { unit: 'count', default: 20, used: (view, name) => sum(view.networksIn(name), () => 1) - 1 },
+  volumes: { unit: 'count', default: 500, used: (view, name) => view.volumeCountOf(view.namespace(name)?.id ?? '') },
+  // Let's Encrypt takes 300 orders of one account in three hours.
+  acmeOrders: { unit: 'count', default: 20 },
   secrets: { unit: 'count', default: 500, used: (view, name) => sum(view.secretsIn(name), () => 1) },
   secretBytes: {
     unit: 'bytes',

@@ -1,6 +1,6 @@
 /** The bindings of volumes and paths to nodes, by name. */
 
-import type { VolumeBinding } from '../../../model/volume.js'
+import { ownerOfData, type VolumeBinding } from '../../../model/volume.js'
 import { boolean, string } from '../../../wire/decode.js'
 import { unchanged } from '../../backup-rule.js'
 import { maybe, openFields, plain, text } from '../../forms.js'
@@ -18,11 +18,21 @@ export const volumes = noun({
   },
   open() {
     const volume = new SortedTable<VolumeBinding>()
+    /** By the id of the namespace. */
+    const counts = new Map<string, number>()
+    const put = (name: string, binding: VolumeBinding | undefined): void => {
+      const { namespaceId = '' } = ownerOfData(name)
+      const count = (counts.get(namespaceId) ?? 0) + Number(binding !== undefined) - Number(volume.get(name) !== undefined)
+      if (count === 0) counts.delete(namespaceId)
+      else counts.set(namespaceId, count)
+      volume.put(name, binding)
+    }
     return {
-      tables: { volume },
+      tables: { volume: { get: (name) => volume.get(name), put, rows: (kind) => volume.rows(kind) } },
       view: {
         volume: (name: string) => volume.get(name),
         volumes: (): Iterable<VolumeBinding> => volume.values(),
+        volumeCountOf: (namespaceId: string) => counts.get(namespaceId) ?? 0,
         get hasVolumes() {
           return volume.size > 0
         },

@@ -1,0 +1,21 @@
+/** Shares the ACME account's orders among the namespaces. A new leader counts from zero. Pure. */
+
+/** The period of Let's Encrypt's limit on new orders. */
+const orderWindowMs = 3 * 3_600_000
+
+export class OrderBudget {
+  /** The times of each namespace's latest orders, oldest first. */
+  readonly #orders = new Map<string, readonly number[]>()
+
+  note(namespace: string, nowMs: number): void {
+    for (const [each, times] of this.#orders) if ((times.at(-1) ?? 0) + orderWindowMs <= nowMs) this.#orders.delete(each)
+    this.#orders.set(namespace, [...(this.#orders.get(namespace) ?? []).filter((atMs) => atMs + orderWindowMs > nowMs), nowMs])
+  }
+
+  /** The earliest time of the namespace's next order. */
+  nextMs(namespace: string, limit: number): number {
+    if (limit < 1) return Number.POSITIVE_INFINITY
+    const oldestMs = this.#orders.get(namespace)?.at(-limit)
+    return oldestMs === undefined ? 0 : oldestMs + orderWindowMs
+  }
+}
