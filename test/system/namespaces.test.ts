@@ -180,7 +180,7 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
     const tasks = (await south.tasks.list()).items.filter(({ name }) => /^s\d/.test(name))
     return tasks.length >= foreign.length && tasks.every(({ observed }) => ['rejected', 'running'].includes(observed)) && tasks
   })
-  for (const task of ends) t.match(task, { observed: 'rejected', message: /^image \S+: (?:access denied|not found)/ })
+  for (const task of ends) t.match(task, { observed: 'rejected', why: /^image \S+: (?:access denied|not found)/ })
   for (const line of [`FROM ${secret}`, `FROM ${busybox}\nCOPY --from=${secret}@${digest} /etc/owner /`])
     await t.rejects(build(south, 'copy', line), { message: /was not pulled: access denied/ })
 

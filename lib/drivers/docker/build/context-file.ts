@@ -1,8 +1,10 @@
 /** Holds a build's tar archive in a file without a name. BuildKit asks for its entries in any order. */
+
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, posix } from 'node:path'
+import { archiveEnd, headerOf, paddingOf } from '../../../files/tar.js'
 
 export interface ContextEntry {
   /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
@@ -15,7 +17,7 @@ export interface ContextEntry {
   content(): AsyncIterable<Buffer> | Iterable<Buffer>
 }
 
-type SmallFile = readonly [shortPath: string, content: string]
+type SmallFile = readonly [path: string, content: string]
 
 const blockBytes = 512
 /** BuildKit's messages may have 4 MiB. */
@@ -59,7 +61,7 @@ export class ContextFile {
   async *archiveBetween(first: SmallFile, last: SmallFile): AsyncGenerator<Buffer> {
     yield tarOf(first)
     yield* this.#read(0, this.#entriesBytes)
-    yield Buffer.concat([tarOf(last), Buffer.alloc(2 * blockBytes)])
+    yield Buffer.concat([tarOf(last), archiveEnd])
   }
 
   /** Reads the format that `files/tar` writes. Parents come before their children, and missing parents are added. */
@@ -113,16 +115,13 @@ export function fileEntry(path: string, data: Buffer): ContextEntry {
   return { path, type: 'file', mode: 0o644, sizeBytes: data.length, modifiedSeconds: 0, link: '', content: () => [data] }
 }
 
-/** One entry in the oldest format of tar. The checksum counts its own field as spaces. */
 function tarOf([path, content]: SmallFile): Buffer {
   const data = Buffer.from(content)
-  const entry = Buffer.alloc(blockBytes * (1 + Math.ceil(data.length / blockBytes)))
-  const fields = { 0: path, 100: '0000644', 124: data.length.toString(8).padStart(11, '0'), 148: '        0' }
-  for (const [at, field] of Object.entries(fields)) entry.write(field, Number(at))
-  const sum = entry.subarray(0, blockBytes).reduce((total, byte) => total + byte, 0)
-  entry.write(`${sum.toString(8).padStart(6, '0')}\0`, 148)
-  data.copy(entry, blockBytes)
-  return entry
+  return Buffer.concat([
+    headerOf({ path, type: 'file', mode: 0o644, sizeBytes: data.length, modifiedMs: 0 }),
+    data,
+    paddingOf(data.length),
+  ])
 }
 
 function damaged(): Error {

@@ -37,7 +37,10 @@ export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise
   for (const base of bases) await fetchBase(world, job, base)
   // The context cannot hold a file of this name. The engine removes what the ignore file lists before it builds.
   const dockerfile = `.dockerfile.${randomUUID()}`
-  const archive = job.context.archiveBetween([dockerfile, text], ['.dockerignore', `.dockerignore\n${dockerfile}\n`])
+  const archive = job.context.archiveBetween(
+    [dockerfile, text],
+    ['.dockerignore', `.dockerignore\n${dockerfile}\n${settings.dockerfile}\n`],
+  )
   const build = (network: string): Promise<void> => {
     const own = { ...settings, image: scopedImage(job, settings.image), dockerfile, network, target: undefined, pull: false }
     return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
